@@ -3,8 +3,8 @@ package millrace
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/addition"
-	"github.com/millrace/millrace/internal/onstart"
+	"github.com/millrace/millrace/internal/program/addition"
+	"github.com/millrace/millrace/internal/program/onstart"
 	"github.com/millrace/millrace/operators/typed"
 )
 

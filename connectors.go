@@ -6,7 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/permanent"
+	"github.com/millrace/millrace/internal/contract/permanent"
 	"github.com/millrace/millrace/internal/program"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
+	"github.com/millrace/millrace/internal/text/calendar"
 )
 
 func init() {

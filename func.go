@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/addition"
-	"github.com/millrace/millrace/internal/onstart"
+	"github.com/millrace/millrace/internal/program/addition"
+	"github.com/millrace/millrace/internal/program/onstart"
 	"github.com/millrace/millrace/operators/expr"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/lookup"
+	"github.com/millrace/millrace/internal/program/lookup"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/typed"
 )

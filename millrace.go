@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/onstart"
+	"github.com/millrace/millrace/internal/program/onstart"
 )
 
 // Main runs the millrace command line, with all that is built in and all that is registered, and exits.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onstart"
+	"github.com/millrace/millrace/internal/program/onstart"
 	"github.com/millrace/millrace/operators"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/embedded"
 	"github.com/millrace/millrace/internal/program"
+	"github.com/millrace/millrace/internal/run/embedded"
 	"github.com/millrace/millrace/log/client"
 )
 

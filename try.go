@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onengine/embedded"
+	"github.com/millrace/millrace/internal/run/embedded"
 	"github.com/millrace/millrace/pipetest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // editing returns a pipeline from the JSON file in.jsonl to out.jsonl, whose operators follow each other.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/internal/wait"
 )
 

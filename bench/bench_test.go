@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/bench/internal/events"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestMain lets the test's binary be a scenario's node, twin or command.

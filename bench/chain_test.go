@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // The scenarios themselves check that no row is late.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestCharts is TestRun for the scenario charts.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
-	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
 
 	_ "github.com/millrace/millrace/connectors/iceberg"
 	_ "github.com/millrace/millrace/connectors/s3"

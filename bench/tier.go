@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/record"

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestTier is TestRun for the scenarios that wait for uploads.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func TestPipelinesAreValid(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 const countToThree = "pipeline: three\nsources: {n: {generate: {rows: 3, fields: [{name: id, kind: sequence}]}}}\nsinks: {out: {from: n, stdout: {}}}\n"

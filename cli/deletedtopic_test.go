@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // backedUp is a cluster with backups and a pipeline, in which topics get deleted.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/sourcetest"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // putContainer writes rows to a file in the format of its extension, with a fixed modification time.

@@ -17,8 +17,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // asProgram is the variable that makes the test binary run the command line instead of the tests.

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 var keepState = flag.String("keep-state", "", "RELEASE=PROGRAM: write the archives of testdata/state/RELEASE with that program")

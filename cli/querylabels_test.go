@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 var labelNote = regexp.MustCompile(`(?m)^note: ((?:range|estimated|unfinished): .*)`)

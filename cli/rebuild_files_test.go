@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // changingJob is a pipeline over the files of a directory (DIR) whose function (COMPUTE) changes.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 const copyOfOrders = "pipeline: p\nsources: {s: {topic: orders, schema: {n: int64}}}\nsinks: {out: {from: s, topic: copies}}"

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // restorable is a pipeline over the file in.jsonl, which is backed up and restored together with the log.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // A program that called Run many times kept every tree of commands, and with it each command's output.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/buildinfo"
-	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/run/buildinfo"
+	"github.com/millrace/millrace/internal/text/calendar"
 )
 
 // Release builds set these with -ldflags "-X .../cli.version=v1.2.3". A build by

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/cluster"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // startCluster starts three nodes on loopback, if the long tests of a cluster were asked for.

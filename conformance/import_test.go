@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 const movingPipeline = `

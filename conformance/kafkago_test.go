@@ -14,7 +14,7 @@ import (
 	"github.com/segmentio/kafka-go/sasl"
 	kafkascram "github.com/segmentio/kafka-go/sasl/scram"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // kafkaGo is a scenario of kafka-go at an endpoint.

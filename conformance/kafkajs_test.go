@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // tutorial is a kafkajs producer and consumer as a Kafka tutorial prints them. They

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // The classes behind kafka-reassign-partitions.sh, kafka-leader-election.sh, kafka-metadata-quorum.sh,

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // kcat runs kcat (librdkafka) with something on its standard input.

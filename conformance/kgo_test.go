@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 const kgoPackage = "github.com/twmb/franz-go/pkg/kgo"

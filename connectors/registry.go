@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/fallback"
+	"github.com/millrace/millrace/internal/contract/fallback"
 )
 
 // Registry is a set of connectors by verb. The zero value is empty and ready.

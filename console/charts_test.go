@@ -14,8 +14,8 @@ import (
 
 	"github.com/millrace/millrace/console/internal/consoletest"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/outputs"
 	direct "github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/log/client"
 )

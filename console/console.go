@@ -25,7 +25,7 @@ import (
 	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/console/internal/consoletest"
-	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/consoletest"
-	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/log/client"
 )
 

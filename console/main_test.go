@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestMain keeps the files in memory if there is room: nodes sync their metadata.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/console/internal/queries"
-	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/net/httpguard"
 )
 
 // allowsOrigin reports whether a page of Options.AllowedOrigins asks for a query or a table.

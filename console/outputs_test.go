@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/console/internal/consoletest"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/console/internal/consoletest"
 	"github.com/millrace/millrace/console/internal/slots"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/registry"

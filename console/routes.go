@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/health"
 	"github.com/millrace/millrace/console/internal/logapi"
-	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/net/httpguard"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/console/internal/consoletest"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 const stock = `pipeline: stock

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/fielddoc"
+	"github.com/millrace/millrace/internal/text/fielddoc"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // Each of these files has under 1 MiB. One overflowed the stack, and the others took minutes.

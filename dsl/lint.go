@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )

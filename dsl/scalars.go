@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/duration"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/duration"
 )
 
 // parseDuration parses a non-negative duration: 200ms, 1m30s, 2d12h, 5 min.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 )
 
 // keptRenewals is how many renewed values of a secret stay hidden, besides its first. A message can quote an

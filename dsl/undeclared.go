@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

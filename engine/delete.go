@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/overview"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/sinkwatermark"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/addition"
-	"github.com/millrace/millrace/internal/onstart"
+	"github.com/millrace/millrace/internal/program/addition"
+	"github.com/millrace/millrace/internal/program/onstart"
 )
 
 // startAdditions calls millrace.OnStart for the program's verbs and functions that a graph uses. It must precede the first row.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 func chartedFile(title string) string {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/upgrade"
-	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )

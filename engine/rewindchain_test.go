@@ -19,9 +19,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 

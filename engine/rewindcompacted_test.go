@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/statestore"
 )
 

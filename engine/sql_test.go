@@ -8,7 +8,7 @@ import (
 
 	_ "github.com/millrace/millrace/connectors/generate"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // sqlFile returns a pipeline for a columnsSite, with a query a of the orders s and of the table cities.

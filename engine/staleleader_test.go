@@ -10,8 +10,8 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 )
 

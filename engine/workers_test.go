@@ -20,8 +20,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 )

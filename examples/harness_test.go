@@ -19,8 +19,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/cli"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.

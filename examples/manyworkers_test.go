@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/cli"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // transcript is what commands in the background have said.

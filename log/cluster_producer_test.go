@@ -3,7 +3,7 @@ package log
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/producertest"
+	"github.com/millrace/millrace/internal/testkit/producertest"
 )
 
 func TestOwnProducerOnACluster(t *testing.T) {

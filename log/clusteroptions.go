@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 

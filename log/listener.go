@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/sasl"
 	"github.com/millrace/millrace/log/internal/server"

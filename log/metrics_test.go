@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/millrace/millrace/internal/dirstore"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/storage/dirstore"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/broker"

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/dirstore"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/storage/dirstore"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // belowLevel3 reports whether an archive of testdata/releases is older than tiers and share groups.

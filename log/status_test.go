@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/log/internal/acl"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/progress"
+	"github.com/millrace/millrace/internal/storage/progress"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/record"
 )

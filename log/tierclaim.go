@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 

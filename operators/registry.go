@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/fallback"
+	"github.com/millrace/millrace/internal/contract/fallback"
 )
 
 // Registry is a set of operators by name. The zero value is empty and ready to use, so

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/trialsink"
+	"github.com/millrace/millrace/internal/run/trialsink"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"

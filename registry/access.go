@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/httpguard"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry/internal/catalog"
 )

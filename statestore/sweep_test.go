@@ -3,7 +3,7 @@ package statestore
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 

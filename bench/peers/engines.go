@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/events"
-	"github.com/millrace/millrace/internal/nexmark"
+	"github.com/millrace/millrace/internal/testkit/nexmark"
 )
 
 // A stage is a range of events, and then a few that are much later. Those move the watermark of

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/nexmark"
+	"github.com/millrace/millrace/internal/testkit/nexmark"
 )
 
 func TestNexmarkEvents(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/events"
-	"github.com/millrace/millrace/internal/nexmark"
+	"github.com/millrace/millrace/internal/testkit/nexmark"
 )
 
 // The parts of the comparison.

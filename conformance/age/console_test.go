@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 const loginToken = "the-token-of-both-workers-consoles"

@@ -19,7 +19,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // hooks is the sender and the receiver around the pipeline of that name. Both trust only the newest certificates,

@@ -21,8 +21,8 @@ import (
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
+	"github.com/millrace/millrace/internal/net/netconf"
 )
 
 func testQueries(s *server) {

@@ -19,9 +19,9 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func ourRows(dialect binlog.Dialect, events [][]byte, columns []mysqlconn.Column) (rows [][]string, err error) {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 )
 
-const recordings = "../../internal/binlog/testdata/"
+const recordings = "../../internal/db/binlog/testdata/"
 
 var update = flag.Bool("update", false, "rewrite the recordings in "+recordings)
 

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package binlog_test tests internal/mysqlconn and internal/binlog on real servers, and against go-mysql.
+// Package binlog_test tests internal/db/mysqlconn and internal/db/binlog on real servers, and against go-mysql.
 package binlog_test
 
 import (
@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // The tests of a version share a server, and run in turn, since they change its settings and read its whole binlog.

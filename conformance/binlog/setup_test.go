@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/net/netconf"
 )
 
 // follow runs the statements in a remedy.

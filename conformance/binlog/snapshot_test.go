@@ -15,9 +15,9 @@ import (
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func (s *server) connector(user string) func(context.Context) (*mysqlconn.Conn, error) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 var (

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // lax lets a session store every value that a table can hold.

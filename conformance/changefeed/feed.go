@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // Member is a type that embeds a *Tap.

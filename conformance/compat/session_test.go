@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // onlyTested has the examples that never end, or need what such a one writes.

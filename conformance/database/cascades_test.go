@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // cascadingTables have three levels, two ways to one table, a key within a key, self-references, a cycle and a table without a key.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 var fromEachServer = []string{"postgres-postgres", "mariadb-postgres", "mysql8-postgres"}

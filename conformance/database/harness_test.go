@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 var waitLimit = flag.Duration("database.wait", testwait.Limit, "how long a test waits for the copy; a shorter time shows a fault sooner")

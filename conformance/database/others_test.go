@@ -22,10 +22,10 @@ import (
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 var seededRounds = flag.Int("database.rounds", testseed.Size(16, 100), "the rounds of each seeded history")

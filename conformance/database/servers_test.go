@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // The kinds of server.

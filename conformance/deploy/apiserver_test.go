@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 const chart = "../../deploy/helm/millrace"

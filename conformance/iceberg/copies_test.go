@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/iceberg"
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 func (l lake) copySink(template, options string) string {

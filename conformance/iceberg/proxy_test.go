@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // noAnswer is the status with which the proxy closes a connection.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestMemoryIsLevel reads one file of one row group, and writes its rows into a thousand folders in as few

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // serverTests change the whole server, so they run alone.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // followsMigrationsDuringStops: a rebuild applied the changes of the stop over its snapshot, and failed at a null that

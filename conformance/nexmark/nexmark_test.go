@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/nexmark"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/nexmark"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

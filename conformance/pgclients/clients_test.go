@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // goScripts has the scripts that are functions, by CLIENT_NAME. Each file adds its own.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 const chainWriter = `

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // Every example that ends gives the same rows over Apache Kafka as over Millrace's own log.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/producertest"
+	"github.com/millrace/millrace/internal/testkit/producertest"
 )
 
 // All tests share one cluster, since its start costs more than most of them. Offsets are forgotten after a

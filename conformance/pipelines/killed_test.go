@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 var killsFlag = flag.Int("pipelines.kills", 12, "how often a process is killed")

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // A sink's topic rejects rows for their size. Once it takes them, their letters are replayed by two commands at once,

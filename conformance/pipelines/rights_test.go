@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // A user of a cluster with TLS, passwords and ACLs, which creates no topic by itself. What the pipeline

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 func TestMain(m *testing.M) {

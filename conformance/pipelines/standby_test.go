@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // Workers replace each other after a kill, a clean stop and a freeze, and the total stays right.

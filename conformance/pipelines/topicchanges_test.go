@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // copyRows is a pipeline that copies the rows of one topic to another.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 const editedPipeline = `pipeline: edits

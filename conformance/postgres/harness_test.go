@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/postgres"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // phrase is an expression in our language, and in SQL if that differs.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 type version struct {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // Main is the TestMain of a package that uses the rig.

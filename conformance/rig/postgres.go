@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // PostgresVersions are those that the tests run on: Debian's and conda-forge's.

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 const withWindow = " SETTINGS non_replicated_deduplication_window = 1000"

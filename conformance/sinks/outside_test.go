@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 func expectBroken(t *testing.T, err error, reason string) {

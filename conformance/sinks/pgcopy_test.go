@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 const (

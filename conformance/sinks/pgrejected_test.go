@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 // A value was too long, which stopped the run. After the column was widened, every run failed with the old message.

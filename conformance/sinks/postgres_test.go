@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 // postgres is a server whose schema public is empty at the start of each test.

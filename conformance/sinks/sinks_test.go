@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/connectors/connectortest"
 	_ "github.com/millrace/millrace/connectors/mysqlsink"
 	_ "github.com/millrace/millrace/connectors/pgsink"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/conformance/install"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 var (

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/wait"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/internal/batching"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/contract/batching"
+	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 const (

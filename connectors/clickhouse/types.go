@@ -18,7 +18,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/fallback"
+	"github.com/millrace/millrace/internal/contract/fallback"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

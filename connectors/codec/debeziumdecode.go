@@ -10,8 +10,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
-	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

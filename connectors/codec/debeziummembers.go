@@ -3,7 +3,7 @@ package codec
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 )
 
 // members iterates over the object at p. After next, p is at the member's value, and the caller

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/millrace/millrace/internal/connectschema"
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/schemas/connectschema"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

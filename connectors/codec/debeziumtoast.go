@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 )
 
 // PostgreSQL stores large values apart from their rows (TOAST), and leaves them out of an update that

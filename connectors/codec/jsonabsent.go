@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 )
 
 // An absent JSON field is null, not an error. But a misspelt name or an extra wrapping object looks

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/internal/query/notation"
-	"github.com/millrace/millrace/internal/scalar"
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -3,7 +3,7 @@ package codec
 import (
 	"bytes"
 
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 )
 
 // A JSON file holds single-line or multi-line objects, concatenated or in arrays. Each object is a

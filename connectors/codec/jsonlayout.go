@@ -7,7 +7,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 )
 
 // Limits of a layout. Parts beyond them are parsed each time.

@@ -12,8 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/scalar"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

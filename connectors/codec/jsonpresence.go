@@ -1,7 +1,7 @@
 package codec
 
 import (
-	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/contract/presence"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 const shortcutSchema = `i: int64|null, f: float64|null, d0: decimal(0)|null, d2: decimal(2)|null, d18: decimal(18)|null, s: string|null,

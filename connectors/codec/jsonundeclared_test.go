@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // TestTimesAgainstPackageTime compares writing and reading with package time.

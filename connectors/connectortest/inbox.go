@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/wait"
 )
 

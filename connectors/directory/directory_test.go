@@ -16,9 +16,9 @@ import (
 	_ "github.com/millrace/millrace/connectors/codec/parquet"
 	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/connectors/file"
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/sourcetest"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

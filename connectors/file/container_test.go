@@ -12,7 +12,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/parquet"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
 )
 
 // putSettled writes a file that seems to be a minute old.

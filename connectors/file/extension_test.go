@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/connectors/internal/textform"
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/sourcetest"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // namedSink runs a sink without `format` again and again.

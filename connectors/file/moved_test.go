@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
 )
 
 func containerKeys(path, format string) string {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestRandomRotation has a program write lines to app.log while log rotation renames,

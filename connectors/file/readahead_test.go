@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

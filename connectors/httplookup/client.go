@@ -16,10 +16,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/lookup"
-	"github.com/millrace/millrace/internal/netconf"
-	"github.com/millrace/millrace/internal/permanent"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/contract/permanent"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/program/lookup"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

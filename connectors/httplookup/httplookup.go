@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/lookup"
-	"github.com/millrace/millrace/internal/netconf"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/program/lookup"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"

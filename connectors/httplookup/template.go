@@ -12,8 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/lookup"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/program/lookup"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/net/tracecontext"
 )
 
 const headersPart = "headers"

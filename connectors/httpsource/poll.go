@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/connectors/topic"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/spec"
 )

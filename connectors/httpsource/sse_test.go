@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
 )
 
 // history is the messages that a test's server has.

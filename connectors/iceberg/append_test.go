@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 // values returns a batch's text for the column v.

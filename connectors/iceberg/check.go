@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 )
 
 // check implements connectors.SinkPlan.Check.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 func TestInvalidOptions(t *testing.T) {

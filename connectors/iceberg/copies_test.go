@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 func TestCopies(t *testing.T) {

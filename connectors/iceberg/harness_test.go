@@ -20,8 +20,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 )
 
 // TestMain keeps the developer's own account out of the tests.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
 )
 
 func TestVerdicts(t *testing.T) {

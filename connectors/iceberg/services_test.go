@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
-	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
 )
 
 func TestATableIsCreatedWithoutARow(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 )
 
 // session reaches the table's catalog, and its files by their URLs. It is not safe for concurrent use.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
 )
 
 // withCatalog returns a rig whose block `catalog` has further keys.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
-	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
 )
 
 func (r *rig) set(property, value string) {

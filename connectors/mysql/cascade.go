@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/db/binlog"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/db/binlog"
 )
 
 // visit calls a function with the member of a session that has inspected the server, and reads no rows.

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // A source of many tables has a member for each of them, and a leader: a member without a table, which holds the

@@ -10,8 +10,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/copysource"
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

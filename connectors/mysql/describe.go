@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/db/binlog"
 )
 
 // This file lets a declared table follow migrations; see capture.Following. The catalog shows some of them when a

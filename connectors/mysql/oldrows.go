@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // This file tells what ALTER TABLE leaves in a table's rows, where its text alone shows that.

@@ -3,8 +3,8 @@ package mysql
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 func TestSafeRedefinitions(t *testing.T) {

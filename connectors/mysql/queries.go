@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // keysPerQuery keeps a statement with the longest keys below any usual max_allowed_packet.

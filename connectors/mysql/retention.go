@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // shortRetention is how long a pipeline that fails on a Friday can stay unnoticed.

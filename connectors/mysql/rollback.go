@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
+	"github.com/millrace/millrace/internal/db/binlog"
 )
 
 // savepoints divides the stream into numbered sections, at each transaction and savepoint. A row has its section in

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 var actions = map[mysqlconn.Action]dbcopy.Action{mysqlconn.Cascade: dbcopy.Follow, mysqlconn.SetNull: dbcopy.SetNull}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // beginSnapshot sets where members begin that have read nothing. It begins a snapshot there if one is to be read.

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // A snapshot locks a table only at its turn, and ends as soon as anyone waits for one of its locks. MySQL releases the

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // takeQuery handles what the binlog has as SQL, and so without rows.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/binlog"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/binlog"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // The server sends what it has, and seldom says that something is missing. So a member compares the server's history

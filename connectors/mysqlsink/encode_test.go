@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/mysqlconn"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 const (

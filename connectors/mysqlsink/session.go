@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // The server's errors that the sink tells apart.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // foreignKeysSQL selects the foreign keys of a table, and if it has deletes also those to it, with the other table.

@@ -3,7 +3,7 @@ package mysqlsink
 import (
 	"context"
 
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // statementBytes is the length from which longer statements save the server no time, and only cost it memory.

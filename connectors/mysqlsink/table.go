@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/mysqlconn"
+	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
 // primary is the name of every primary key.

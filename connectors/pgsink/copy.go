@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/connectors/internal/sqlcopy"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // A sink of many tables has one marker, whichever outbox it has.

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/connectors/internal/sqlcopy"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

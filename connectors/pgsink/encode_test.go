@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // versionQuery returns a number that changes with any definition, the transactions that it has seen, and the end

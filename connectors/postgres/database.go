@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // database is the copysource.Server of a source of many tables.

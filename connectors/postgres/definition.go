@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

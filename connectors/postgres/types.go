@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

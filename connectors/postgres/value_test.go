@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

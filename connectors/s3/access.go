@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/lake"
-	"github.com/millrace/millrace/internal/glob"
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 // bucket is a lake.Store.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/file"
-	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
 )
 
 // L/**/*.csv read one file of four without a note, and [!c] looked only in c, while both worked for Parquet.

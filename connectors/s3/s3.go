@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
 	"github.com/millrace/millrace/connectors/internal/textform"
-	"github.com/millrace/millrace/internal/glob"
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
+	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

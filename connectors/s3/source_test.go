@@ -18,8 +18,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
 )
 
 const ofNumbers = ", schema: {n: int64}"

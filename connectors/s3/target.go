@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 )
 
 // target is a lake.Target in a folder of a bucket.

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/pertable"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )

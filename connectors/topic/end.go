@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -2,7 +2,7 @@ package topic
 
 import (
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/log/record"
 )
 

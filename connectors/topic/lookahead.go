@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/misdated"
+	"github.com/millrace/millrace/internal/query/misdated"
 	"github.com/millrace/millrace/log/client"
 )
 

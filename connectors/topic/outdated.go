@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/internal/kafka/restoredtopic"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )

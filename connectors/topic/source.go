@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/fetchpace"
-	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/net/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"

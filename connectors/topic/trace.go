@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/net/tracecontext"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )

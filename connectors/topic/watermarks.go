@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/sinkwatermark"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )

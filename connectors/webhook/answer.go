@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
 )
 
 // maxExcerpt is the number of characters of an answer that an error row repeats.

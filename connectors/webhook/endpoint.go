@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/netconf"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/batching"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/contract/batching"
+	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/millrace/millrace"
 	pb "github.com/millrace/millrace/examples/accounts/accountspb"
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log"
 )
 

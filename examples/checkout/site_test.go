@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testseed"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // program is the name under which the test binary is the service.

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // TestPipelineKnowsEwma: a registered operator is a verb like any other.

@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/gocall"
-	"github.com/millrace/millrace/internal/permanent"
+	"github.com/millrace/millrace/internal/contract/permanent"
+	"github.com/millrace/millrace/internal/program/gocall"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/batching"
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/permanent"
+	"github.com/millrace/millrace/internal/contract/batching"
+	"github.com/millrace/millrace/internal/contract/permanent"
 	"github.com/millrace/millrace/operators/spec"
 )
 

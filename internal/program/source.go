@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/permanent"
+	"github.com/millrace/millrace/internal/contract/permanent"
+	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -3,7 +3,7 @@ package sql
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/spec"
 )
 

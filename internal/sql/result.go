@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/contract/presence"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
-	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/undeclared"
 )
 
 var keyName = regexp.MustCompile(`(?i)(id|key)$`)

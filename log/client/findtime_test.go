@@ -3,7 +3,7 @@ package client
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // A start, seek or rewind by time went back to the first commit marker of a topic whose records

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/log"
 )
 
-// These tests add to internal/producertest, which needs a cluster.
+// These tests add to internal/testkit/producertest, which needs a cluster.
 
 // intercepted is a Cluster that hands each request for a broker to around, which must call send.
 type intercepted struct {

@@ -1,6 +1,6 @@
 package expr
 
-import "github.com/millrace/millrace/internal/calendar"
+import "github.com/millrace/millrace/internal/text/calendar"
 
 const (
 	usPerSecond = calendar.Second

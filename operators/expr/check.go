@@ -8,9 +8,9 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/presence"
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/presence"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

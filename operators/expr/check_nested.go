@@ -8,8 +8,8 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
-	"github.com/millrace/millrace/internal/presence"
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/presence"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 )
 
 // Lists and objects: their literals, parts and comparisons.

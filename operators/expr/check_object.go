@@ -7,7 +7,7 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 )
 
 // Members of objects are columns: customer.id is found by its path, and nothing is left

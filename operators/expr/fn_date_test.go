@@ -3,7 +3,7 @@ package expr
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/text/calendar"
 )
 
 func TestDates(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	stdhash "hash"
 	"strings"
 
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 func init() { addBuiltins(encodingFunctions) }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 var jsonFunctions = []builtin{

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/millrace/millrace/internal/presence"
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/presence"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 )
 
 func init() { addBuiltins(mapFunctions) }

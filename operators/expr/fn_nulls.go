@@ -3,7 +3,7 @@ package expr
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 )
 
 var nullFunctions = []builtin{

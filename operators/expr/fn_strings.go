@@ -9,7 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 var stringFunctions = []builtin{

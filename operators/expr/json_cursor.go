@@ -5,8 +5,8 @@ import (
 	"math"
 	"strings"
 
-	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // jsonCursor walks over the members of a JSON value without decoding them. The text of a json

@@ -5,7 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/contract/presence"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/expr-lang/expr/parser"
 
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/funcnames"
-	"github.com/millrace/millrace/internal/gocall"
+	"github.com/millrace/millrace/internal/contract/funcnames"
+	"github.com/millrace/millrace/internal/program/gocall"
 )
 
 // own holds the functions that the program has registered.

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/gocall"
+	"github.com/millrace/millrace/internal/program/gocall"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

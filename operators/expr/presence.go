@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/contract/presence"
 )
 
 // absent returns an object's presence.Member, and whether it has one. Other text under that name is data.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/fielddoc"
+	"github.com/millrace/millrace/internal/text/fielddoc"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

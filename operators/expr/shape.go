@@ -3,7 +3,7 @@ package expr
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/parser/lexer"
 
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/funcnames"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

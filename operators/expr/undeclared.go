@@ -3,7 +3,7 @@ package expr
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 )
 
 // An object that keeps undeclared members has them in its member "*", so that its shape is static and their text stays

@@ -3,7 +3,7 @@ package expr
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 )
 
 type carrier = diagnosis.Carrier

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // yearless is parse_time for a layout without a year, such as syslog's.

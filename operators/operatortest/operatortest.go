@@ -37,7 +37,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/suiteseed"
+	"github.com/millrace/millrace/internal/testkit/suiteseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/addition"
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 )

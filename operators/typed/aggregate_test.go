@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/operatortest"

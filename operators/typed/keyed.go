@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/gocall"
+	"github.com/millrace/millrace/internal/program/gocall"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/keyed"
 	"github.com/millrace/millrace/operators/internal/verb"

@@ -10,8 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/internal/bind"
-	"github.com/millrace/millrace/internal/lookup"
-	"github.com/millrace/millrace/internal/permanent"
+	"github.com/millrace/millrace/internal/contract/permanent"
+	"github.com/millrace/millrace/internal/program/lookup"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"

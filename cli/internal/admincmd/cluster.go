@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/cli/internal/importer"
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/onengine/launch"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )

@@ -17,9 +17,9 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/onengine/launch"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/run/launch"
 )
 
 // clusterInfo is the output of cluster info.

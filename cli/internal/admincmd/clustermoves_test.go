@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/placement"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 )
 
 func (k clusterCommands) rotateCA() *cobra.Command {

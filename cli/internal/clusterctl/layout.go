@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/placement"
 	"github.com/millrace/millrace/log/client"
 )
 

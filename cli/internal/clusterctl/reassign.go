@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/placement"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 )
 
 // perRequest bounds the topics or groups of a request that describes or creates them.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/wait"
 )
 

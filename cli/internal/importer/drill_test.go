@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/dirstore"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/internal/kafka/restoredtopic"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/internal/storage/dirstore"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"

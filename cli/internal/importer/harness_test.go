@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/testwait"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"

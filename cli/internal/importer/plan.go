@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
 // Progress is how far a topic is.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/log/client"
 )
 

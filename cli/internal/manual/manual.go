@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/fielddoc"
+	"github.com/millrace/millrace/internal/text/fielddoc"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"

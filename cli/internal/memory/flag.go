@@ -3,7 +3,7 @@ package memory
 import (
 	"errors"
 
-	"github.com/millrace/millrace/internal/bytesize"
+	"github.com/millrace/millrace/internal/text/bytesize"
 )
 
 // minSize is the smallest budget for state.

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipemetrics"
+	"github.com/millrace/millrace/internal/run/pipemetrics"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )

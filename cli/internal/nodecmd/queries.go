@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/bytesize"
+	"github.com/millrace/millrace/internal/text/bytesize"
 )
 
 // A query needs minQueryMemory for its buffers.

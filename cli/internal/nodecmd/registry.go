@@ -16,9 +16,9 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/console"
-	"github.com/millrace/millrace/internal/errno"
-	"github.com/millrace/millrace/internal/httpguard"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/httpguard"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/registry"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/logview"
-	"github.com/millrace/millrace/internal/onengine/launch"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/logview"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
 )

@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/errno"
-	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/net/httpguard"
+	"github.com/millrace/millrace/internal/storage/errno"
 )
 
 func (f *adminFlags) servesSQL() bool { return f.sqlListen != "" && f.sqlListen != "none" }

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/dirstore"
-	"github.com/millrace/millrace/internal/objectstore"
+	"github.com/millrace/millrace/internal/storage/dirstore"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
 )

@@ -24,8 +24,8 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/millrace/millrace/internal/renew"
-	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/net/tracecontext"
 )
 
 // flushTimeout is how long the process waits for the collector before it exits.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 )
 
 func TestTheCollectorsAuthorityIsFollowed(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/text/shell"
 )
 
 // standbySessions is how many session timeouts a comparison waits for shard 0, which a dead worker may still have.

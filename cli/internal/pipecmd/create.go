@@ -24,10 +24,10 @@ import (
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/infer"
-	"github.com/millrace/millrace/internal/shell"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/glob"
+	"github.com/millrace/millrace/internal/text/shell"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/shell"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/shell"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 // writeModule is create --go. It writes nothing if a file is in the way.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/query/infer"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/addition"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/program/addition"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/manual"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/glob"
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/run/pipeview"
+	"github.com/millrace/millrace/internal/text/glob"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/nodecmd"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/onengine/launch"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )

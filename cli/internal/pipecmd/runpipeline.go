@@ -16,10 +16,10 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/onengine/launch"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/run/launch"
+	"github.com/millrace/millrace/internal/run/pipeview"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 // outcome is how one execution of a pipeline has ended.

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/run/pipeview"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 // progressEvery is how often the progress line changes.

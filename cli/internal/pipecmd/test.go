@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/pipetest"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/run/launch"
 )
 
 // Load reads a pipeline file. It returns spec.Errors if invalid, a usage error if unreadable.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/ask"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/glob"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 var formats = []string{"text", "csv", "json", "parquet"}

@@ -23,7 +23,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/sql/syntax"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 // otherSQL matches the statements that syntax.IsQuery leaves out. The parser has a better answer to them than that no such file exists.

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/infer"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 // sourceKind is how a source is read.

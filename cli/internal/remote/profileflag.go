@@ -12,7 +12,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/log/client"
 )
 

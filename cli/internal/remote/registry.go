@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
-	"github.com/millrace/millrace/internal/onengine/launch"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/log/client"
 )
 

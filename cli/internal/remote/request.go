@@ -14,8 +14,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/shell"
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/shell"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/log/client"
 )
 

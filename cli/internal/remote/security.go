@@ -16,7 +16,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/credentials"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/query/infer"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 )
 
 // TargetVariable names the environment variable with the URL to which the pipeline of Database writes.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/infer"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 )
 
 // maxName is the length at which a derived name is cut.

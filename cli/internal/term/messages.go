@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/operators/spec"
 )
 

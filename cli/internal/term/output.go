@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 // OutputFlag adds -o text|json.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 // OutHeight returns the lines of standard output, or 0 if it cannot be redrawn.

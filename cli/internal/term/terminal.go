@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/text/style"
 )
 
 // Terminal interleaves rows on standard output with messages and a redrawn progress line on

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/millrace/millrace/internal/duration"
+	"github.com/millrace/millrace/internal/text/duration"
 	"github.com/millrace/millrace/operators/spec"
 )
 

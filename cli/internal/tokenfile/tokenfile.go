@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 )
 
 const (

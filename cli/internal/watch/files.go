@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/internal/wait"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/run/launch"
 )
 
 // deleteFlags holds the flags of pipeline delete.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // printer prints rows as they arrive, since a table need not fit in memory.

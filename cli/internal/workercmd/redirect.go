@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/millrace/millrace/internal/httpguard"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/net/httpguard"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // maxRedirects allows for workers that disagree for a moment about who has a shard.

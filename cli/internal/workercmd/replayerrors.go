@@ -13,8 +13,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/logview"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/logview"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/wait"
 )
 

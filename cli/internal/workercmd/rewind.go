@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/internal/kafka/logview"
 )
 
 // rewindFlags holds the flags of pipeline rewind.

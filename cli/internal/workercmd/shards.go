@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // none stands in a cell whose value is absent or unknown.

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/log/client"
 )
 

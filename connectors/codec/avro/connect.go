@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
-	"github.com/millrace/millrace/internal/connectschema"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/internal/schemas/connectschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

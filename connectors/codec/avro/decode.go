@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/spec"
 )
 

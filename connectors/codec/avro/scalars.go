@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // In JSON, the value of a union stands by itself, so that expressions reach it directly. It has the name of its

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
-	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/skipping"
+	"github.com/millrace/millrace/internal/contract/skipping"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/skipping"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/contract/skipping"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 )
 
 // within puts a name in front of the error's path, such as items[2].sku. It returns err itself if name is "" or err is nil.

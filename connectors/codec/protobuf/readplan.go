@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // maxJSONBytes limits the text of one value. An empty message takes two bytes, and as JSON all its names.

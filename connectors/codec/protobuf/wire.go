@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // A value is written in three parts: open, its content, and close. The append methods of a field write

@@ -2,7 +2,7 @@ package capture
 
 import (
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // DescribeDatabase declares a source of all tables in the default schema. The variable stands for the URL.

@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/jsonscan"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

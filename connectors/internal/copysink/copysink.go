@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/spec"
 )
 

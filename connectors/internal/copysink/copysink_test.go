@@ -3,7 +3,7 @@ package copysink
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 func TestNamesFromTheSourceAreOnlyText(t *testing.T) {

@@ -3,7 +3,7 @@ package copysource
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

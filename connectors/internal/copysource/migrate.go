@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // Plan returns the plan of a source of many tables, to which the caller adds Changefeed. newServer must not connect.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 )
 
 // OldRows returns the warning for the copy of a table that begins in a target with rows. It does not advise to empty

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/skipping"
+	"github.com/millrace/millrace/internal/contract/skipping"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/internal/vfs"
 )
 

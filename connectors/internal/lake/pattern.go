@@ -3,7 +3,7 @@ package lake
 import (
 	"strings"
 
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 // selects reports whether a source reads an object. It skips hidden names, unless the pattern spells their start.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 func TestPatterns(t *testing.T) {

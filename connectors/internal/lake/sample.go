@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 // maxSampled limits the objects among which a sample is chosen.

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/spill"
+	"github.com/millrace/millrace/internal/storage/spill"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -11,7 +11,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/millrace/millrace/internal/glob"
+	"github.com/millrace/millrace/internal/text/glob"
 )
 
 // ErrChanged means that an object was replaced or removed after it was listed.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // maxHeldBytes bounds the rows of a delivery that stay in memory. It is a variable for tests.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/millrace/millrace/internal/dbcopy"
-	"github.com/millrace/millrace/internal/sinktest"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

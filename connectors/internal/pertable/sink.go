@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // maxAttempts bounds those at a delivery that end with ErrChanged, before that shows as an outage.

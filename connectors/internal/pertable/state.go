@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/internal/copysink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

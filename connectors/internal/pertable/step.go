@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/reread"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
 )
 
 // outages lists the SQLSTATEs and their classes that pass with time: a lost connection, a read-only server

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/netconf"
+	"github.com/millrace/millrace/internal/net/netconf"
 )
 
 func TestParseName(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/netconf"
-	"github.com/millrace/millrace/internal/objectstore"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // lookup returns what the catalog has under a name, or nil.

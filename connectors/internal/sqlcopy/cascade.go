@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // shownKeys is how many keys a comparison names of each kind of difference.

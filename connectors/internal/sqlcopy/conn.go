@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // Conn is one sink's connection to its target. What the server refuses is a *connectors.SetupError.

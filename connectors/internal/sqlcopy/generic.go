@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // genericTypes keeps a sink that began without dbcopy.Column.Declared from using those types (ADR 54). That holds for

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // migrate runs the DDL that precedes the rows.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 const renameFix = "rename it in the source, exclude it, or change the sink's tables"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // generalFix is for a refusal that has no statement to mend it.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
 // The limits of the rows that wait, in all tables together. They bound the sink's memory.

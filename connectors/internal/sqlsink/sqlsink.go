@@ -15,7 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
-	"github.com/millrace/millrace/internal/batching"
+	"github.com/millrace/millrace/internal/contract/batching"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/console/internal/api"
-	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/log/client"
 )
 

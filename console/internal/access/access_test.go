@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/millrace/millrace/internal/httpguard"
+	"github.com/millrace/millrace/internal/net/httpguard"
 )
 
 func TestLoginsAreBoundedAndExpire(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/internal/wait"
 )
 

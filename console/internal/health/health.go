@@ -12,7 +12,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/pipelines"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // Report is the JSON of one check.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)

@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 )
 
 // A critical problem stops work, or has taken a machine. With a warning the work continues, or may mend itself.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // lossHeals is how long a pipeline must have run after a serious loss for that to be no problem any more. Time

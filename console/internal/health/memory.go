@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 const (

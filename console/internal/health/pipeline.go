@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/pipelines"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/millrace/millrace/console/internal/api"
-	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/log/client"
 )
 

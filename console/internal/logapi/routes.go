@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
-	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/internal/kafka/logview"
 )
 
 // nodeTimeout is how long a page waits for a node before it is shown without that node's share.

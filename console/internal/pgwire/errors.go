@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/queries"
-	"github.com/millrace/millrace/internal/pgcatalog"
+	"github.com/millrace/millrace/internal/db/pgcatalog"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/question"
 )

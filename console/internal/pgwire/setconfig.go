@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/console/internal/queries"
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"
 )

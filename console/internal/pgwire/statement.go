@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millrace/millrace/console/internal/queries"
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"

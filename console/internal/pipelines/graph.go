@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 	"github.com/millrace/millrace/operators/spec"
 )
 

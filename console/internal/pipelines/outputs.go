@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/millrace/millrace/console/internal/api"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/httpguard"
-	"github.com/millrace/millrace/internal/logview"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/logview"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/net/httpguard"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // refer turns the error of a read whose key belongs to another worker into a redirect, and returns other

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // The engine runs some nodes of a file as several, such as an aggregate and the expressions over its results. It

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // maxRejected bounds one response; the engine's limit is per node.

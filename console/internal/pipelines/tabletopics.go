@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
 // TableTopics returns the topics that a query of PIPELINE:NAME reads, if that is a table which a local pipeline

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/logpipe"
-	"github.com/millrace/millrace/internal/onengine/held"
-	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/held"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,

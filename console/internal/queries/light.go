@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/slots"
-	"github.com/millrace/millrace/internal/pgcatalog"
+	"github.com/millrace/millrace/internal/db/pgcatalog"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/wait"
 )

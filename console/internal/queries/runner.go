@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/child"
 	"github.com/millrace/millrace/console/internal/slots"
-	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/held"
 )
 
 var (

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"

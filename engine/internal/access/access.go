@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/shuffle"
-	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )

@@ -7,7 +7,7 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 

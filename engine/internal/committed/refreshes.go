@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 // findTrimmedTargets returns the topics of tables that have deleted records since their last refresh began, or

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/restoredtopic"
+	"github.com/millrace/millrace/internal/kafka/restoredtopic"
 	"github.com/millrace/millrace/log/client"
 )
 

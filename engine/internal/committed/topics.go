@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/forwardtopic"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/kafka/forwardtopic"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"

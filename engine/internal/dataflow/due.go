@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/misdated"
+	"github.com/millrace/millrace/internal/query/misdated"
 )
 
 // max_ahead can need the rows that follow a row; see eventtime.Split.CheckAhead. They come from the same batch, and then from a second

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 )
 
 // RewindCheck gets a topic and the tag of a batch that follows a rewind. It is safe for concurrent use.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )

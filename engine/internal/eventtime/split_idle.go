@@ -3,7 +3,7 @@ package eventtime
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

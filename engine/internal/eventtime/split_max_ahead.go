@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/internal/misdated"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/query/misdated"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/reread"
-	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/reread"
-	"github.com/millrace/millrace/internal/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // claimsOf parses workers such as "A3:01", which has version A and `workers: 3`, and holds shards 0 and 1.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/onengine/held"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/query/held"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // The scenarios of laws 12 to 15 last for days, and lose input that was read. What the engine can still compute then

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 // A transcript holds what a consumer has read of a sink's topic, including records that were trimmed later.

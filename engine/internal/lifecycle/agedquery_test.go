@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/held"
 )
 
 // The other laws have compared the sinks with the model. So law 15 compares a query with its sink's transcript,

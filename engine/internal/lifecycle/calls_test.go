@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/lookup"
+	"github.com/millrace/millrace/internal/program/lookup"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/typed"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // TestExamples feeds the examples that read files through topics. Whatever the shards and cuts, their

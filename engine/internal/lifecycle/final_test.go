@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // How far windows had closed when a new file or an edit came depends on crashes and on memory. So in these scenarios

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/connectors/codec/parquet"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/outbox"
-	"github.com/millrace/millrace/internal/icebergtest"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/spec"
 )
 

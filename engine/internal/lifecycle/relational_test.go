@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // Unions of tables, their outer joins, and joins of different numeric types need inputs that chance seldom gives.

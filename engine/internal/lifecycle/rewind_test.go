@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
 )

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/millrace/millrace/internal/icebergtest"
+	"github.com/millrace/millrace/internal/testkit/icebergtest"
 	"github.com/millrace/millrace/log/client"
 )
 

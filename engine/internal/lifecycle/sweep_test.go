@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 var everyStep = flag.Bool("every-step", false, "leave out no step of TestFaultAtEveryStep")

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"

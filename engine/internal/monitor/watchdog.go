@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/gocall"
+	"github.com/millrace/millrace/internal/program/gocall"
 )
 
 const (

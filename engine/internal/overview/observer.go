@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )

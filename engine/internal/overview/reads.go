@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 

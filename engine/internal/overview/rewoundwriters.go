@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 

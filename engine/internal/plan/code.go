@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/addition"
-	"github.com/millrace/millrace/internal/gocall"
-	"github.com/millrace/millrace/internal/onstart"
+	"github.com/millrace/millrace/internal/program/addition"
+	"github.com/millrace/millrace/internal/program/gocall"
+	"github.com/millrace/millrace/internal/program/onstart"
 )
 
 // CodeEpoch is how long a program's code should work between two commits. It is long enough that cheap code, whose

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
 // RedriveTopic returns the name of the topic that holds the dead letters to redrive. It exists only after a redrive.

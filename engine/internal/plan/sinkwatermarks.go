@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/dbcopy"
+	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators"
 )
 

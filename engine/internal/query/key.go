@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

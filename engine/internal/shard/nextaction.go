@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shuffle"
-	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/net/tracecontext"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

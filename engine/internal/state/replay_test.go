@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )

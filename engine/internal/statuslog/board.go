@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 // The keys of the topic. docs/reference/status.md describes their values.

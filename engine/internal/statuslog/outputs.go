@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 // outputsRecord is the last record under outputs.Key.

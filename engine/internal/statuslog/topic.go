@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/membership"
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
 

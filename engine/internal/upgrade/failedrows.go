@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 )
 
 // rebuilds decides what becomes of each operator, from the sources down; see the package's table.

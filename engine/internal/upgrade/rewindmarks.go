@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

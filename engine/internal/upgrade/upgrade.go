@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/tablerows"
-	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
 // TopicTemplate names the topics of a copied database, as in "shop.{table}".

@@ -3,7 +3,7 @@ package connector
 import (
 	"context"
 
-	"github.com/millrace/millrace/internal/sinkwatermark"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 )
 
 // WatermarkSink is a connectors.LogSink that can give its batches a sinkwatermark.Tag.

@@ -1,6 +1,6 @@
 package operator
 
-import "github.com/millrace/millrace/internal/forecast"
+import "github.com/millrace/millrace/internal/contract/forecast"
 
 // BarrierEmitter is an operators.EpochFlusher that can tell whether FlushEpoch may emit rows if it is called now.
 // Any other is assumed to.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/onengine/held"
+	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/query/question"
 )
 

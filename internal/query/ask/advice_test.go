@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/held"
 )
 
 const toDatabase = "or copy the rows to a database with a postgres sink"

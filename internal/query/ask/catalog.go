@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/pgcatalog"
+	"github.com/millrace/millrace/internal/db/pgcatalog"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 

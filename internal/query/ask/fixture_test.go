@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/onengine/held"
-	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/held"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/query/versioned"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )

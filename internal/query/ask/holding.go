@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/onengine/held"
-	"github.com/millrace/millrace/internal/onengine/versioned"
-	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/query/versioned"
 	"github.com/millrace/millrace/log/client"
 )
 

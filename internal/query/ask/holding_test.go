@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/logrange"
-	"github.com/millrace/millrace/internal/onengine/held"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/query/ask"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/query/held"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/record"
 )
 

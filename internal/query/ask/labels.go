@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/lineage"
+	"github.com/millrace/millrace/internal/query/lineage"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/internal/onengine/versioned"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/query/versioned"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/lineage"
+	"github.com/millrace/millrace/internal/query/lineage"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )

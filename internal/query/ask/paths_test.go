@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/onengine/held"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // tinyMemory holds about twenty hours of a history, and makes the blocks of its index a few records long.

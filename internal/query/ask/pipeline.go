@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/spec"
 )
 

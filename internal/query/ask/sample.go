@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/wait"

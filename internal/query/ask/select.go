@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/pgcatalog"
+	"github.com/millrace/millrace/internal/db/pgcatalog"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"

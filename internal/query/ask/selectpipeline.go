@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )

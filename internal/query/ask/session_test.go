@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/outputs"
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 	"github.com/millrace/millrace/internal/query/ask"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
 

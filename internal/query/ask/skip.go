@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/skipping"
+	"github.com/millrace/millrace/internal/contract/skipping"
 	"github.com/millrace/millrace/operators"
 )
 

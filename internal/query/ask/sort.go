@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/internal/spill"
+	"github.com/millrace/millrace/internal/storage/spill"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

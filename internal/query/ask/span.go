@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/internal/onengine/held"
+	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

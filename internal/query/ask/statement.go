@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/pgcatalog"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/db/pgcatalog"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/query/ask"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func writeFile(t *testing.T, name, text string) string {

@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/misdated"
+	"github.com/millrace/millrace/internal/query/misdated"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )

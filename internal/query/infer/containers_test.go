@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/sinktest"
-	"github.com/millrace/millrace/internal/sourcetest"
+	"github.com/millrace/millrace/internal/testkit/sinktest"
+	"github.com/millrace/millrace/internal/testkit/sourcetest"
 )
 
 // A folder's schema was that of its newest file, so an added column made create fail, and a dropped one was missed.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/connectschema"
+	"github.com/millrace/millrace/internal/schemas/connectschema"
 )
 
 // deletedMark is the field by which a flattened change marks a delete.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/connectschema"
+	"github.com/millrace/millrace/internal/schemas/connectschema"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/misdated"
+	"github.com/millrace/millrace/internal/query/misdated"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/glob"
 	"github.com/millrace/millrace/internal/query/notation"
+	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/query/notation"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/glob"
-	"github.com/millrace/millrace/internal/shell"
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/text/glob"
+	"github.com/millrace/millrace/internal/text/shell"
 )
 
 // dataExtension tells a mistyped file from a topic.

@@ -9,7 +9,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/builtin" // the verbs of node's pipeline
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/text/yamltext"
 )
 
 // headLines is the number of lines that decide the format.

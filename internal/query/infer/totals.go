@@ -10,13 +10,13 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/query/notation"
-	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

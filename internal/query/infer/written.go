@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/millrace/millrace/internal/undeclared"
-	"github.com/millrace/millrace/internal/yamltext"
+	"github.com/millrace/millrace/internal/contract/undeclared"
+	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"

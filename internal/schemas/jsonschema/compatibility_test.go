@@ -8,7 +8,7 @@ import (
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func TestCanRead(t *testing.T) {

@@ -3,7 +3,7 @@ package syntax
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/diagnosis"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 )
 
 // An Error is a fault of a query, or a note on it.

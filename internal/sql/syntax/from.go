@@ -3,7 +3,7 @@ package syntax
 import (
 	"strings"
 
-	"github.com/millrace/millrace/internal/hints"
+	"github.com/millrace/millrace/internal/contract/hints"
 )
 
 var windowKinds = wordSet("tumble hop cumulate session")

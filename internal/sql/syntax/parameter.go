@@ -3,7 +3,7 @@ package syntax
 import (
 	"strconv"
 
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 )
 
 // maxParameters is the most that PostgreSQL's protocol can count.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/internal/contract/funcnames"
 	"github.com/millrace/millrace/internal/sql/syntax"
 )
 

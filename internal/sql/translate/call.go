@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/internal/diagnosis"
-	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/funcnames"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"

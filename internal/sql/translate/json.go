@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/internal/presence"
+	"github.com/millrace/millrace/internal/contract/presence"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/internal/undeclared"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )

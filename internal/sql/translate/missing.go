@@ -3,7 +3,7 @@ package translate
 import (
 	"strings"
 
-	"github.com/millrace/millrace/internal/hints"
+	"github.com/millrace/millrace/internal/contract/hints"
 )
 
 // missing has a hint for functions of PostgreSQL that are not in the table. Neither our functions nor the program's answer to

@@ -1,7 +1,7 @@
 package translate
 
 import (
-	"github.com/millrace/millrace/internal/pgtypes"
+	"github.com/millrace/millrace/internal/db/pgtypes"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

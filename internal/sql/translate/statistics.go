@@ -3,7 +3,7 @@ package translate
 import (
 	"strconv"
 
-	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/internal/contract/funcnames"
 )
 
 // ofSample returns the translation to variance or stddev.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate/scripts"
+	"github.com/millrace/millrace/internal/text/calendar"
 	_ "github.com/millrace/millrace/operators/builtin" // registers the aggregate functions
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"

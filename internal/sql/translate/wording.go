@@ -1,6 +1,6 @@
 package translate
 
-import "github.com/millrace/millrace/internal/diagnosis"
+import "github.com/millrace/millrace/internal/contract/diagnosis"
 
 // Explain returns why an expression has failed, in the terms of SQL. It returns "" if the expression's own message
 // names nothing of the generated code.

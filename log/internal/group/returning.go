@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/log/internal/coord"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/share"
 )

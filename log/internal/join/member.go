@@ -26,7 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"

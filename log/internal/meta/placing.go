@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/placement"
 	"github.com/millrace/millrace/log/internal/meta/field"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/internal/kafka/placement"
 )
 
 // RetireNode takes a node out of the cluster for good. The controller moves its replicas to

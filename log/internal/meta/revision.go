@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 )
 
 // revision is a change of one partition. Every change passes through revise, which alone

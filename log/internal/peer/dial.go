@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/wait"
 )
 

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/renew"
 )
 
 // ErrOtherSecret means that the other side does not have this node's secret.

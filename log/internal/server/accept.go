@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/quota"
 )

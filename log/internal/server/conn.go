@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/internal/progress"
+	"github.com/millrace/millrace/internal/storage/progress"
 	"github.com/millrace/millrace/internal/wait"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/fallback"
-	"github.com/millrace/millrace/internal/funcnames"
+	"github.com/millrace/millrace/internal/contract/fallback"
+	"github.com/millrace/millrace/internal/contract/funcnames"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

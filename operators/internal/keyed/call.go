@@ -3,7 +3,7 @@ package keyed
 import (
 	"fmt"
 
-	"github.com/millrace/millrace/internal/gocall"
+	"github.com/millrace/millrace/internal/program/gocall"
 )
 
 // noRow stands for the timer where a row is expected.

@@ -3,7 +3,7 @@ package keyed
 import (
 	"time"
 
-	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"

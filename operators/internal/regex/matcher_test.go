@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 const logLine = `192.0.2.1 - - [10/Mar/2026:08:00:01 +0000] "GET /shop?item=7&channel_id=42 HTTP/1.1" 200 512 "-" "Mozilla/5.0 (compatible; Spider/2.1)" 0.020`

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -3,7 +3,7 @@ package statekey
 import (
 	"encoding/binary"
 
-	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )

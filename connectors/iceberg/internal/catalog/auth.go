@@ -12,9 +12,9 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/netconf"
-	"github.com/millrace/millrace/internal/objectstore"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/storage/objectstore"
 )
 
 // authorizer proves who sends a request. It is safe for concurrent use.

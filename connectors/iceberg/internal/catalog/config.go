@@ -9,8 +9,8 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"github.com/millrace/millrace/internal/netconf"
-	"github.com/millrace/millrace/internal/renew"
+	"github.com/millrace/millrace/internal/net/netconf"
+	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec/avro"
 	"github.com/millrace/millrace/connectors/internal/fit"
-	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/text/calendar"
 )
 
 // FirstPartitionID is the ID of a table's first partition field.

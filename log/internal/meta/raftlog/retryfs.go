@@ -9,7 +9,7 @@ import (
 	"time"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/vfs"
 )
 

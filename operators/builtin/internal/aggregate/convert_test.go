@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"

@@ -1,7 +1,7 @@
 package aggregate
 
 import (
-	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"

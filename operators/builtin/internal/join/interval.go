@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/millrace/millrace/internal/forecast"
+	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"

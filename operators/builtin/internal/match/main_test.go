@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // Each case gets few random runs, unless -operatortest.trials is given.

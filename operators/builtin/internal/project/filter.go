@@ -4,7 +4,7 @@ import (
 	_ "embed"
 
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/skipping"
+	"github.com/millrace/millrace/internal/contract/skipping"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/millrace/millrace/internal/undeclared"
+	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/internal/forecast"
-	"github.com/millrace/millrace/internal/hints"
+	"github.com/millrace/millrace/internal/contract/forecast"
+	"github.com/millrace/millrace/internal/contract/hints"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
