@@ -200,7 +200,7 @@ sinks: {o: {from: f, topic: {name: out, forward: true}}, dead: {from: errors, to
 
 func TestForwardReplacesAWritersWatermark(t *testing.T) {
 	inLetterSite(t, "topic: wide, schema: {at: timestamp}", "sinks: {o: {from: s, topic: {name: out, forward: true}}}", func(t *testing.T, s *letterSite) {
-		tag := sinkwatermark.Tag{Writer: sinkwatermark.Writer{Pipeline: "upstream"}}.Append(nil)
+		tag := sinkwatermark.HeaderValue{Writer: sinkwatermark.Writer{Pipeline: "upstream"}}.Append(nil)
 		plain, tagged := wholeRecord("k", `{"at":1}`), wholeRecord("k", `{"at":1}`, sinkwatermark.Header, string(tag))
 		s.sendWhole("wide", tagged)
 		s.deploy("", Options{})

@@ -98,7 +98,7 @@ func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string
 func (r *runner) newRewindCheck() dataflow.RewindCheck {
 	skips, beganBefore := r.Last.Skips(), r.Last.BeganBefore()
 	s := outdatedSearch{client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal}}
-	return func(ctx context.Context, topic string, tag sinkwatermark.Tag) error {
+	return func(ctx context.Context, topic string, tag sinkwatermark.HeaderValue) error {
 		if skips(topic, tag.Rewind) {
 			return nil
 		}

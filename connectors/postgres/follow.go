@@ -21,8 +21,8 @@ var errAltered = errors.New("a table was altered")
 // maintenance of partitions, even if it follows no other migration.
 func (m *member) rereads() bool { return m.copied == nil && m.Replayable() && !m.session.separate }
 
-// mends reports whether a verdict of judgeTable has the table read again, and does not stand.
-func (m *member) mends(v connectors.Verdict) bool { return m.Follows() && !v.Reversible }
+// recoversBySnapshot reports whether a verdict of judgeTable has the table read again, and does not stand.
+func (m *member) recoversBySnapshot(v connectors.Verdict) bool { return m.Follows() && !v.Reversible }
 
 // isAltered reports whether a session must end because of facts without a fault.
 func (m *member) isAltered(f *facts, was *origin) bool {

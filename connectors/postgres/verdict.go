@@ -68,7 +68,7 @@ func (m *member) judge(f *facts, o *origin, from lsn) connectors.Verdict {
 	if v := m.session.judgeSlot(f, o, from); v.Broken || m.copied != nil {
 		return v
 	}
-	if v := m.judgeTable(f, o); !m.mends(v) {
+	if v := m.judgeTable(f, o); !m.recoversBySnapshot(v) {
 		return v
 	}
 	return capture.Fine

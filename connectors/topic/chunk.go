@@ -39,8 +39,8 @@ func (c *chunk) extend(text []byte) (added []byte) {
 
 var provisionalHeader = []byte(connector.ProvisionalHeader)
 
-// tag returns the headers of the next message, followed by that of a provisional row.
-func (c *chunk) tag(headers []client.Header, hash uint64) []client.Header {
+// markProvisional returns the headers of the next message, followed by that of a provisional row.
+func (c *chunk) markProvisional(headers []client.Header, hash uint64) []client.Header {
 	c.tags[c.n] = client.Header{Key: provisionalHeader, Value: c.extend(connector.AppendProvisional(c.text, hash))}
 	if len(headers) == 0 {
 		return c.tags[c.n : c.n+1]

@@ -128,9 +128,9 @@ func (w *batchWrite) forward() error {
 		}
 		switch {
 		case w.tags && (rec.Value == nil || w.batch.EventTime == nil): // the record has no event time
-			w.addTag(rec.TimestampMs * 1000)
+			w.addHeader(rec.TimestampMs * 1000)
 		case w.tags:
-			w.addTag(w.batch.EventTime[row])
+			w.addHeader(w.batch.EventTime[row])
 		}
 		c.rows[c.n] = row
 		c.n++

@@ -49,16 +49,16 @@ type reader struct {
 	stopAfterMs int64 // see Range.StopAfter
 	finished    bool  // see finish
 
-	fetched *client.Fetched // being decoded; nil between fetches
-	records client.Records
-	tagged  taggedBatches
-	held    bool // the current record is yet to be decoded
-	message codec.Message
-	ends    pastEnds
-	next    int64
-	begun   bool  // a fetch has arrived
-	backlog int64 // the last stable offset in the first one
-	failed  error // to be returned by the next Read, after the rows before it
+	fetched    *client.Fetched // being decoded; nil between fetches
+	records    client.Records
+	watermarks readHeaders
+	held       bool // the current record is yet to be decoded
+	message    codec.Message
+	ends       pastEnds
+	next       int64
+	begun      bool  // a fetch has arrived
+	backlog    int64 // the last stable offset in the first one
+	failed     error // to be returned by the next Read, after the rows before it
 
 	atOpenTxn bool // the last fetch had rows, and ended where an open transaction begins
 
@@ -99,7 +99,7 @@ func (r *reader) reset() {
 	r.parts.reset()
 	r.kept.reset()
 	r.traces.Reset()
-	r.tagged.keepFrom(r.next)
+	r.watermarks.keepFrom(r.next)
 }
 
 // fill decodes buffered records until the batch is full. It blocks only for an empty batch.
@@ -181,8 +181,8 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 			r.finishFetch(r.fetched.Next)
 			return size, nil
 		}
-		if it.Offset >= r.tagged.end {
-			r.tagged.enter(&it.Record)
+		if it.Offset >= r.watermarks.end {
+			r.watermarks.enter(&it.Record)
 		}
 		if it.Offset < r.fetched.From {
 			continue
@@ -302,7 +302,7 @@ func (r *reader) fail(rec *record.Record, cause error) {
 func (r *reader) finishFetch(next int64) {
 	r.records.Release()
 	r.fetched.Release()
-	r.tagged.unseen = nil
+	r.watermarks.unseen = nil
 	r.next, r.fetched = next, nil
 }
 

@@ -77,12 +77,12 @@ func planSuffix(in connectors.SinkInput) (_ *expr.Program, placedBy string, _ *s
 
 // router gives each row to the sink of its topic. It belongs to one goroutine.
 type router struct {
-	ctx    context.Context // of Open, since Write has none
-	family *family
-	suffix *expr.Eval
-	typ    columnar.Type // of the suffix
-	create func(topic string) (*sink, error)
-	tagger *batchTagger // of all its sinks
+	ctx        context.Context // of Open, since Write has none
+	family     *family
+	suffix     *expr.Eval
+	typ        columnar.Type // of the suffix
+	create     func(topic string) (*sink, error)
+	watermarks *watermarkHeaders // of all its sinks
 
 	routes map[string]*route // by topic
 	used   []*route          // those with rows
@@ -202,7 +202,7 @@ func (r *router) route(create bool) (*route, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.tagger = r.tagger
+	s.watermarks = r.watermarks
 	// Where each day has a topic, the old ones are deleted.
 	maps.DeleteFunc(r.routes, func(name string, to *route) bool { return !r.family.members[name] && len(to.rows) == 0 })
 	r.routes[topic] = &route{sink: s}

@@ -26,9 +26,9 @@ type sink struct {
 	headers        *headerEncoder
 	traces         traceEncoder
 	chunk          chunk
-	tagger         *batchTagger // nil: batches carry no watermark
-	hashes         []uint64     // see Tag
-	forwarding     *forwarding  // nil: each row makes a new record
+	watermarks     *watermarkHeaders // nil: batches carry no watermark
+	hashes         []uint64          // see Tag
+	forwarding     *forwarding       // nil: each row makes a new record
 }
 
 // newTopicSink returns the sink of one topic.
@@ -67,8 +67,8 @@ func (s *sink) prepare(ctx context.Context, do prepare) error {
 	return do(ctx, s.encoder, s.env)
 }
 
-// Tag implements connector.ProvisionalSink.
-func (s *sink) Tag(hashes []uint64) { s.hashes = hashes }
+// MarkProvisional implements connector.ProvisionalSink.
+func (s *sink) MarkProvisional(hashes []uint64) { s.hashes = hashes }
 
 // Write implements connectors.LogSink.
 func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(row int32, err error)) error {
@@ -89,7 +89,7 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	s.nextPartition = w.keyless + 1
 	_, w.takesHeaders = out.(connectors.HeaderWriter)
 	s.chunk.reset() // an encoder may have panicked
-	w.beginTags(now)
+	w.beginHeaders(now)
 	if s.writesOldTimes || w.versions {
 		w.oldestMs = s.config.oldest(s.topic, now)
 	}
@@ -172,7 +172,7 @@ func (w *batchWrite) encode(row int32) (err error) {
 	}
 	w.borrows = len(m.Headers) > 0
 	if w.hashes != nil && w.takesHeaders {
-		m.Headers = c.tag(m.Headers, w.hashes[row])
+		m.Headers = c.markProvisional(m.Headers, w.hashes[row])
 	}
 	w.untraced = m.Headers
 	if b.Traces != nil && w.takesHeaders {
@@ -181,9 +181,9 @@ func (w *batchWrite) encode(row int32) (err error) {
 	}
 	switch {
 	case w.tags && b.EventTime != nil:
-		w.addTag(b.EventTime[row])
+		w.addHeader(b.EventTime[row])
 	case w.tags:
-		w.addTag(w.tagger.tag.Watermark)
+		w.addHeader(w.watermarks.tag.Watermark)
 	}
 	c.rows[c.n] = row
 	c.n++
@@ -197,7 +197,7 @@ func (w *batchWrite) flush() error {
 		n, err := appendAll(w.out, w.topic, c.messages[next:c.n])
 		switch next += n; {
 		case err == nil:
-		case errors.Is(err, client.ErrRecordTooLarge) && w.dropTag(&c.messages[next]):
+		case errors.Is(err, client.ErrRecordTooLarge) && w.dropHeader(&c.messages[next]):
 		case w.forwarding == nil && len(c.messages[next].Headers) > len(w.untraced) && errors.Is(err, client.ErrRecordTooLarge):
 			c.messages[next].Headers = w.untraced // lose the trace rather than the row
 		case errors.Is(err, connectors.ErrRecordRefused):

@@ -21,21 +21,21 @@ import (
 
 var watermarkHeader = []byte(sinkwatermark.Header)
 
-// batchTagger gives the records of a chunk their tags. Only the producer knows which of them begin a batch, so each gets
+// watermarkHeaders gives the records of a chunk their tags. Only the producer knows which of them begin a batch, so each gets
 // a client.Message.BatchHeader, and the others then cost next to nothing.
-type batchTagger struct {
-	next connector.NextTag
+type watermarkHeaders struct {
+	next connector.NextHeader
 
 	// These are of the current Write:
-	tag         sinkwatermark.Tag
+	tag         sinkwatermark.HeaderValue
 	everyRecord bool
 
 	times   [chunkRecords]int64
 	headers [chunkRecords]func() client.Header
 }
 
-func newBatchTagger(next connector.NextTag) *batchTagger {
-	t := &batchTagger{next: next}
+func newWatermarkHeaders(next connector.NextHeader) *watermarkHeaders {
+	t := &watermarkHeaders{next: next}
 	var value []byte
 	for i := range t.headers {
 		t.headers[i] = func() client.Header {
@@ -48,14 +48,14 @@ func newBatchTagger(next connector.NextTag) *batchTagger {
 }
 
 // CarryWatermark implements connector.WatermarkSink.
-func (s *sink) CarryWatermark(next connector.NextTag) { s.tagger = newBatchTagger(next) }
+func (s *sink) CarryWatermark(next connector.NextHeader) { s.watermarks = newWatermarkHeaders(next) }
 
 // CarryWatermark implements connector.WatermarkSink.
-func (r *router) CarryWatermark(next connector.NextTag) { r.tagger = newBatchTagger(next) }
+func (r *router) CarryWatermark(next connector.NextHeader) { r.watermarks = newWatermarkHeaders(next) }
 
-// beginTags decides whether the records of a Write get tags.
-func (w *batchWrite) beginTags(now time.Time) {
-	t := w.tagger
+// beginHeaders decides whether the records of a Write get tags.
+func (w *batchWrite) beginHeaders(now time.Time) {
+	t := w.watermarks
 	if t == nil {
 		return
 	}
@@ -67,9 +67,9 @@ func (w *batchWrite) beginTags(now time.Time) {
 	t.everyRecord = w.tags && !isTable && w.takesHeaders && w.config.isCompacted(w.topic, now)
 }
 
-// addTag gives the chunk's next record its tag. Compaction can remove the first record of a batch, so there all carry one.
-func (w *batchWrite) addTag(eventTime int64) {
-	t, c := w.tagger, &w.chunk
+// addHeader gives the chunk's next record its tag. Compaction can remove the first record of a batch, so there all carry one.
+func (w *batchWrite) addHeader(eventTime int64) {
+	t, c := w.watermarks, &w.chunk
 	m := &c.messages[c.n]
 	if !t.everyRecord {
 		t.times[c.n], m.BatchHeader = eventTime, t.headers[c.n]
@@ -82,8 +82,8 @@ func (w *batchWrite) addTag(eventTime int64) {
 	m.Headers = c.headers[first:]
 }
 
-// dropTag makes room in a record that is too large, and reports whether the record had a tag among its headers.
-func (w *batchWrite) dropTag(m *client.Message) bool {
+// dropHeader makes room in a record that is too large, and reports whether the record had a tag among its headers.
+func (w *batchWrite) dropHeader(m *client.Message) bool {
 	last := len(m.Headers) - 1
 	if !w.tags || last < 0 || !bytes.Equal(m.Headers[last].Key, watermarkHeader) {
 		return false
@@ -92,8 +92,8 @@ func (w *batchWrite) dropTag(m *client.Message) bool {
 	return true
 }
 
-// taggedBatches finds the tags in a reader's fetches.
-type taggedBatches struct {
+// readHeaders finds the tags in a reader's fetches.
+type readHeaders struct {
 	found  []sinkwatermark.Batch
 	unseen [][]byte // the batches of the fetch that it has not entered
 	end    int64    // the offset after the last one that it has
@@ -105,11 +105,11 @@ func (r *reader) beginFetch(f *client.Fetched) {
 	f.From = 0
 	r.records.Reset(f)
 	f.From = from
-	r.fetched, r.tagged.unseen = f, f.Batches
+	r.fetched, r.watermarks.unseen = f, f.Batches
 }
 
 // enter takes the first record of a batch.
-func (t *taggedBatches) enter(first *record.Record) {
+func (t *readHeaders) enter(first *record.Record) {
 	for ; len(t.unseen) > 0 && t.end <= first.Offset; t.unseen = t.unseen[1:] {
 		if h, err := record.ParseHeader(t.unseen[0]); err == nil { // the iterator reports an error
 			t.end = h.LastOffset() + 1
@@ -120,11 +120,11 @@ func (t *taggedBatches) enter(first *record.Record) {
 			continue
 		}
 		value, continues := bytes.CutPrefix(all.Value, []byte("+"))
-		tag, ok := sinkwatermark.ParseTag(value)
+		tag, ok := sinkwatermark.ParseHeaderValue(value)
 		if !ok {
 			continue
 		}
-		batch := sinkwatermark.Batch{Tag: tag, First: first.Offset, Last: t.end - 1}
+		batch := sinkwatermark.Batch{HeaderValue: tag, First: first.Offset, Last: t.end - 1}
 		if continues { // the tag is that of an earlier record
 			batch.First--
 		}
@@ -134,12 +134,12 @@ func (t *taggedBatches) enter(first *record.Record) {
 }
 
 // keepFrom forgets the batches before an offset.
-func (t *taggedBatches) keepFrom(offset int64) {
+func (t *readHeaders) keepFrom(offset int64) {
 	t.found = slices.DeleteFunc(t.found, func(b sinkwatermark.Batch) bool { return b.Last < offset })
 }
 
-// Tagged implements connector.WatermarkReader.
-func (r *reader) Tagged() []sinkwatermark.Batch { return r.tagged.found }
+// WatermarkHeaders implements connector.WatermarkReader.
+func (r *reader) WatermarkHeaders() []sinkwatermark.Batch { return r.watermarks.found }
 
 // CommitID implements connector.WatermarkSource. It waits for a pending commit, whose records may be visible already.
 func (s *source) CommitID(ctx context.Context, pipeline string) (id string, err error) {

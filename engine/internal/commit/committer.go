@@ -211,7 +211,7 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 		if err := e.Outcome.AddArrivals(r.Node, r.Split.ID, r.Arrivals); err != nil {
 			return err
 		}
-		e.Outcome.AddRises(r.Node, r.Split.ID, r.Rises)
+		e.Outcome.AddIndexUpdate(r.Node, r.Split.ID, r.Index)
 		if err := e.Outcome.AddMarks(r.Node, r.Split.ID, r.Marks); err != nil {
 			return err
 		}

@@ -166,8 +166,8 @@ func describeTimeColumn(w io.Writer, source *dsl.Node, i int) {
 	}
 }
 
-// AddRises notes the event times of the rows that the epoch has read from a split. It accepts nil.
-func (o *Outcome) AddRises(source *dsl.Node, split string, read *eventtime.Rises) {
+// AddIndexUpdate notes the event times of the rows that the epoch has read from a split. It accepts nil.
+func (o *Outcome) AddIndexUpdate(source *dsl.Node, split string, read *eventtime.IndexUpdate) {
 	if read != nil {
 		o.rises[SplitKey{source.Name, split}] = read
 	}

@@ -89,10 +89,10 @@ func (e *epochs) seek(offset int64) {
 func (e *epochs) write(times ...int64) (*Outcome, memoryTopic) {
 	at := e.last.Position(e.source, e.tp.String())
 	offset, _ := at.Offset()
-	read, watermark := &eventtime.Rises{Highest: columnar.MinTime}, at.WatermarkOrMin()
+	read, watermark := &eventtime.IndexUpdate{Highest: columnar.MinTime}, at.WatermarkOrMin()
 	for _, t := range times {
 		if t *= second; t > read.Highest {
-			read.Rows, read.Highest = append(read.Rows, eventtime.Rise{Offset: offset, Before: read.Highest, Time: t}), t
+			read.Rows, read.Highest = append(read.Rows, eventtime.IndexEntry{Offset: offset, Before: read.Highest, Time: t}), t
 		}
 		offset++
 		watermark = max(watermark, t-5*second)
@@ -100,7 +100,7 @@ func (e *epochs) write(times ...int64) (*Outcome, memoryTopic) {
 	written := memoryTopic{}
 	o := e.last.Next(written, 1)
 	e.must(o.AddSplit(e.source, e.tp.String(), SplitState{Known: true, Position: PositionOf(offset), Watermark: watermark}))
-	o.AddRises(e.source, e.tp.String(), read)
+	o.AddIndexUpdate(e.source, e.tp.String(), read)
 	e.must(o.AddEpoch(nil))
 	return o, written
 }

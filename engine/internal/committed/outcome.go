@@ -61,7 +61,7 @@ type Outcome struct {
 
 	verdicts map[string]Verdict // those that change
 	side     sideRecords        // likewise
-	rises    map[SplitKey]*eventtime.Rises
+	rises    map[SplitKey]*eventtime.IndexUpdate
 	lockstep *Lockstep
 	layout   *layout.Layout // if the epoch commits one
 }
@@ -74,7 +74,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	next.Handles = maps.Clone(c.Handles)
 	return &Outcome{
 		Epoch: number, versioned: next, last: c, w: w, began: time.Now(), marks: splitMarks{}, offsets: map[client.TopicPartition]client.Committed{},
-		moved: map[SplitKey]SplitState{}, side: sideRecords{}, rises: map[SplitKey]*eventtime.Rises{},
+		moved: map[SplitKey]SplitState{}, side: sideRecords{}, rises: map[SplitKey]*eventtime.IndexUpdate{},
 	}
 }
 

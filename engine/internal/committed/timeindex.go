@@ -85,7 +85,7 @@ func (x timeIndex) movedTo(offset int64) timeIndex {
 }
 
 // extended returns the index after an epoch has read rows. The caller must move it to their end.
-func (x timeIndex) extended(read *eventtime.Rises, zone *time.Location) timeIndex {
+func (x timeIndex) extended(read *eventtime.IndexUpdate, zone *time.Location) timeIndex {
 	if len(read.Rows) > 0 {
 		x.entries = slices.Clone(x.entries)
 	}

@@ -423,7 +423,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.droppedKeys = outputs.DroppedKeys(b.env.Plan.Graph, n)
 	t.asOf.began = b.began
 	t.distributed = b.link != nil
-	t.over = b.link.hasReleased(f)
+	t.detachedFromSource = b.link.hasReleased(f)
 	t.reading = b.link.newReading(n)
 	t.redriveQueue = redriveQueue{source: at.Source, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	b.startTime(t, at, streams)
@@ -431,7 +431,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	b.shareOrder(t)
 	b.pauses.watch(t)
 	if b.env.Plan.Indexed(n) {
-		t.rises = newRiseFinder()
+		t.rises = newTimeIndexBuilder()
 	}
 	if at.Arrivals != nil || b.env.Plan.RecordsArrivals(n) {
 		t.event.stamper = arrivals.NewStamper(at.Arrivals)

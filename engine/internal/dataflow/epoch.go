@@ -71,12 +71,12 @@ type SplitReport struct {
 	Split     connectors.Split
 	Position  []byte // nil: nothing was read yet
 	Watermark int64
-	Rows      int64             // rows read in this epoch
-	ReadUpTo  time.Time         // see lag.Progress.Time
-	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
-	Finished  uint64            // the connector.LiveSource.Version at which it was read to its end, or 0
-	Rises     *eventtime.Rises  // nil unless the split has an event-time index
-	Arrivals  *arrivals.Span    // nil unless the split records its times of arrival
+	Rows      int64                  // rows read in this epoch
+	ReadUpTo  time.Time              // see lag.Progress.Time
+	Marks     map[string][]byte      // those that changed in this epoch; nil is a delete
+	Finished  uint64                 // the connector.LiveSource.Version at which it was read to its end, or 0
+	Index     *eventtime.IndexUpdate // nil unless the split has an event-time index
+	Arrivals  *arrivals.Span         // nil unless the split records its times of arrival
 
 	Holds      bool // it is a stream that holds windows open
 	Loaded     bool // it has passed all that it held when the execution began
@@ -132,7 +132,7 @@ type Acks struct {
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
 
-	Fronts monitor.Fronts // without its Needs
+	WatermarkStatus monitor.WatermarkStatus // without its Needs
 
 	input     *epochInput
 	nextInput *epochInput // counts what a split reads after it has reported

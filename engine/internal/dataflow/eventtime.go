@@ -106,7 +106,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 // loadHeaders takes the watermark headers of the reader's last read.
 func (e *eventTime) loadHeaders() {
 	if e.tags != nil {
-		e.headers = e.tags.Tagged()
+		e.headers = e.tags.WatermarkHeaders()
 	}
 }
 
@@ -229,11 +229,11 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 
 // isRefreshed reports whether a pipeline has written a row while it wrote its whole table again.
 func (e *eventTime) isRefreshed(b *columnar.Batch, row int32) bool {
-	if e.tags == nil || len(e.tags.Tagged()) == 0 {
+	if e.tags == nil || len(e.tags.WatermarkHeaders()) == 0 {
 		return false
 	}
 	offset := b.Pos.Offset[row]
-	batch := eventtime.FindHeader(e.tags.Tagged(), offset)
+	batch := eventtime.FindHeader(e.tags.WatermarkHeaders(), offset)
 	return batch != nil && batch.First <= offset && batch.Order.Flags&sinkwatermark.Refresh != 0
 }
 

@@ -104,7 +104,7 @@ func (t *sharedTask) checkVersions() error {
 		t.checked = true
 		t.polled = time.Now().UnixMicro()
 		t.waiting = slices.DeleteFunc(t.waiting, func(s *sharedSplit) bool {
-			if t.over || s.version != 0 && t.entries[s] == nil && !t.hasNews(s) {
+			if t.detachedFromSource || s.version != 0 && t.entries[s] == nil && !t.hasNews(s) {
 				t.finish(s)
 			}
 			return s.finished

@@ -30,7 +30,7 @@ func (s *splitTask) reportFront(acks *Acks) {
 	}
 	acks.mu.Lock()
 	defer acks.mu.Unlock()
-	acks.Fronts.Add(s.node.Name, status)
+	acks.WatermarkStatus.Add(s.node.Name, status)
 }
 
 // behindSince returns since when the task has had a backlog, or zero.
@@ -57,9 +57,9 @@ func (t *sharedTask) addSplits(status *eventtime.SourceStatus) {
 	}
 }
 
-// Fronts returns those of a complete barrier, with the watermarks that results need.
-func (ex *Execution) Fronts(acks *Acks) monitor.Fronts {
-	fronts := acks.Fronts
+// WatermarkStatus returns those of a complete barrier, with the watermarks that results need.
+func (ex *Execution) WatermarkStatus(acks *Acks) monitor.WatermarkStatus {
+	fronts := acks.WatermarkStatus
 	fronts.Clocks = ex.clockWaits()
 	for _, f := range ex.build.env.Plan.Stages {
 		due, waits := acks.Due[f.Head]

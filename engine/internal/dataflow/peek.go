@@ -38,7 +38,7 @@ func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader
 		e.lookThrough(r)
 		headers := upstreamHeaders(p, n, r)
 		if headers != nil {
-			e.headers = headers.Tagged()
+			e.headers = headers.WatermarkHeaders()
 		}
 		clock := eventtime.NewSplit(timeSettings(p, n), eventtime.Start{Watermark: columnar.MinTime, FollowsUpstream: headers != nil}, time.Now())
 		clock.AssumeOtherProducers()

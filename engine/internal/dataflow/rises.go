@@ -5,18 +5,18 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// riseFinder finds what an epoch adds to a partition's event-time index. It knows only the rows of its
-// execution; the commit relates them to earlier ones. A nil riseFinder finds nothing.
-type riseFinder struct {
-	found eventtime.Rises
+// timeIndexBuilder finds what an epoch adds to a partition's event-time index. It knows only the rows of its
+// execution; the commit relates them to earlier ones. A nil timeIndexBuilder finds nothing.
+type timeIndexBuilder struct {
+	found eventtime.IndexUpdate
 }
 
-func newRiseFinder() *riseFinder {
-	return &riseFinder{eventtime.Rises{Highest: columnar.MinTime}}
+func newTimeIndexBuilder() *timeIndexBuilder {
+	return &timeIndexBuilder{eventtime.IndexUpdate{Highest: columnar.MinTime}}
 }
 
 // add notes a batch, after which the split has the highest event time newest. It looks at the rows only if they have reached another minute.
-func (f *riseFinder) add(b *columnar.Batch, newest int64) {
+func (f *timeIndexBuilder) add(b *columnar.Batch, newest int64) {
 	if f == nil {
 		return
 	}
@@ -29,7 +29,7 @@ func (f *riseFinder) add(b *columnar.Batch, newest int64) {
 	for row := range b.Selected() {
 		t := b.EventTime[row]
 		if t >= next {
-			f.found.Rows = append(f.found.Rows, eventtime.Rise{Offset: b.Pos.Offset[row], Before: highest, Time: t})
+			f.found.Rows = append(f.found.Rows, eventtime.IndexEntry{Offset: b.Pos.Offset[row], Before: highest, Time: t})
 			next = nextMinute(t)
 		}
 		highest = max(highest, t)
@@ -42,17 +42,17 @@ func nextMinute(t int64) int64 {
 }
 
 // addRedriven notes the rows of an earlier record. They may have had no event time when it was first read.
-func (f *riseFinder) addRedriven(b *columnar.Batch, offset int64) {
+func (f *timeIndexBuilder) addRedriven(b *columnar.Batch, offset int64) {
 	if f == nil {
 		return
 	}
 	for row := range b.Selected() {
-		f.found.Rows = append(f.found.Rows, eventtime.Rise{Offset: offset, Before: columnar.MinTime, Time: b.EventTime[row]})
+		f.found.Rows = append(f.found.Rows, eventtime.IndexEntry{Offset: offset, Before: columnar.MinTime, Time: b.EventTime[row]})
 	}
 }
 
 // take returns what was found since the last call.
-func (f *riseFinder) take() *eventtime.Rises {
+func (f *timeIndexBuilder) take() *eventtime.IndexUpdate {
 	if f == nil {
 		return nil
 	}

@@ -11,13 +11,13 @@ import (
 func TestRisesDoNotDependOnBatches(t *testing.T) {
 	const m = eventtime.Minute
 	times := []int64{-m - 1, -m, -1, 5, -3 * m, m - 1, 3 * m, m, 3*m + 7}
-	want := []eventtime.Rise{
+	want := []eventtime.IndexEntry{
 		{Offset: 0, Before: columnar.MinTime, Time: -m - 1}, {Offset: 2, Before: -m - 1, Time: -m},
 		{Offset: 6, Before: -1, Time: 5}, {Offset: 12, Before: m - 1, Time: 3 * m},
 	}
 	for size := 1; size <= len(times); size++ {
-		f, newest := newRiseFinder(), columnar.MinTime
-		var got []eventtime.Rise
+		f, newest := newTimeIndexBuilder(), columnar.MinTime
+		var got []eventtime.IndexEntry
 		var offset int64
 		for part := range slices.Chunk(times, size) {
 			b := &columnar.Batch{Rows: len(part), EventTime: part, Pos: &columnar.Positions{}}

@@ -157,7 +157,7 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	if t.ended.Load() {
 		return t.splitTask.step(ctx, readCtx)
 	}
-	if !t.over && (!t.awaitSteps(readCtx) || !t.awaitTables(readCtx) || !t.awaitRoom(readCtx, t.dirty.Load())) {
+	if !t.detachedFromSource && (!t.awaitSteps(readCtx) || !t.awaitTables(readCtx) || !t.awaitRoom(readCtx, t.dirty.Load())) {
 		return nil
 	}
 	if err := t.checkVersions(); err != nil {

@@ -165,8 +165,8 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 		return nil
 	}
 	if s.tags() {
-		s.tagger.Tag(s.hashes)
-		defer s.tagger.Tag(nil)
+		s.tagger.MarkProvisional(s.hashes)
+		defer s.tagger.MarkProvisional(nil)
 	}
 	return s.send(b)
 }

@@ -20,9 +20,9 @@ import (
 type sinkWatermark struct {
 	sinks     []*dsl.Node
 	inputs    []*sinkInput
-	template  sinkwatermark.Tag // what the plan tells
-	elsewhere atomic.Int64      // that of the other shards
-	newest    int64             // no row of an earlier execution is later
+	template  sinkwatermark.HeaderValue // what the plan tells
+	elsewhere atomic.Int64              // that of the other shards
+	newest    int64                     // no row of an earlier execution is later
 
 	keepsOrder bool // see plan.Plan.KeepsSplitOrder
 	oneSplit   bool // no other split's rows reach the topic
@@ -75,17 +75,17 @@ func (ex *Execution) tagRewound(n *dsl.Node) {
 	if stamp == 0 {
 		return
 	}
-	tag := env.Plan.EmptyTag(n)
+	tag := env.Plan.EmptyHeader(n)
 	tag.Rewind = stamp
 	for _, in := range ex.build.sinks[n] {
 		if sink, able := in.log.(connector.WatermarkSink); able {
-			sink.CarryWatermark(func(bool) (sinkwatermark.Tag, bool) { return tag, true })
+			sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return tag, true })
 		}
 	}
 }
 
 func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
-	w.template = sinkwatermark.Tag{Writer: writer, Order: env.Plan.OrderOf(w.sinks), Rewind: env.RewindStamp(w.sinks[0])}
+	w.template = sinkwatermark.HeaderValue{Writer: writer, Order: env.Plan.OrderOf(w.sinks), Rewind: env.RewindStamp(w.sinks[0])}
 	w.keepsOrder = len(w.sinks) == 1 && env.Plan.KeepsSplitOrder(w.sinks[0])
 	w.elsewhere.Store(columnar.MaxTime)
 	if env.Peers != nil {
@@ -97,7 +97,7 @@ func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 	for _, in := range w.inputs {
 		in.newest.Store(columnar.MinTime)
 		if sink, able := in.log.(connector.WatermarkSink); able {
-			sink.CarryWatermark(func(apart bool) (sinkwatermark.Tag, bool) { return w.nextTag(in, apart) })
+			sink.CarryWatermark(func(apart bool) (sinkwatermark.HeaderValue, bool) { return w.nextTag(in, apart) })
 			in.carries = true
 		}
 	}
@@ -107,7 +107,7 @@ func (w *sinkWatermark) isTable() bool { return w.template.Order.Flags&sinkwater
 
 // nextTag is the connector.NextTag of one chain. Rows that are in order tell a reader all by themselves, so a plain copy
 // keeps its records as they are. But with on_silence: wait, readers also need the watermark of the rows that are dropped.
-func (w *sinkWatermark) nextTag(in *sinkInput, apart bool) (sinkwatermark.Tag, bool) {
+func (w *sinkWatermark) nextTag(in *sinkInput, apart bool) (sinkwatermark.HeaderValue, bool) {
 	tag := w.template
 	in.unshuffled = w.keepsOrder && (w.oneSplit || apart) && !in.chain.shuffled
 	if in.unshuffled {

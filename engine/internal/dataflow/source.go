@@ -51,7 +51,7 @@ type splitTask struct {
 	event   *eventTime     // nil: the source declares none
 	arrival *arrivalClock
 	asOf    splitAsOf
-	rises   *riseFinder // nil: the split has no event-time index
+	rises   *timeIndexBuilder // nil: the split has no event-time index
 
 	redriveQueue redriveQueue // see redrive.go
 	file         successor
@@ -74,9 +74,9 @@ type splitTask struct {
 	truncatedAt eventtime.Truncation
 
 	// See link.go.
-	distributed bool // the pipeline is
-	over        bool // the tasks were released from its source, so it must read nothing
-	reading     wholeReading
+	distributed        bool // the pipeline is
+	detachedFromSource bool // the tasks were released from its source, so it must read nothing
+	reading            wholeReading
 
 	released       bool // MaxTime was sent
 	backfilling    bool // its watermark must stop at time.final: what a higher watermark closed would be discarded
@@ -126,7 +126,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		}
 		s.committed = nil
 	}
-	if s.over {
+	if s.detachedFromSource {
 		return s.end()
 	}
 	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx) || !s.awaitRoom(readCtx, s.dirty.Load())) {
@@ -435,7 +435,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position
 	}
-	report.Marks, report.Rises = s.marks, s.rises.take()
+	report.Marks, report.Index = s.marks, s.rises.take()
 	if s.event != nil {
 		report.Arrivals = s.event.stamper.Take()
 	}

@@ -73,7 +73,7 @@ func (st *splitTime) lastHeaders() []sinkwatermark.Batch {
 	if st.headers == nil {
 		return nil
 	}
-	return st.headers.Tagged()
+	return st.headers.WatermarkHeaders()
 }
 
 // publishAdvance shows the last idle advance to the chains that explain late rows.

@@ -9,7 +9,7 @@ import (
 )
 
 // RewindCheck gets a topic and the tag of a batch that follows a rewind. It is safe for concurrent use.
-type RewindCheck func(ctx context.Context, topic string, tag sinkwatermark.Tag) error
+type RewindCheck func(ctx context.Context, topic string, tag sinkwatermark.HeaderValue) error
 
 // writerChecks stops a split before it delivers a batch that would make results wrong, as the writer's tag shows.
 type writerChecks struct {
@@ -38,18 +38,18 @@ func (c *writerChecks) check(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
-	for _, batch := range c.reader.Tagged() {
-		if err := c.checkRewind(ctx, batch.Tag); err != nil {
+	for _, batch := range c.reader.WatermarkHeaders() {
+		if err := c.checkRewind(ctx, batch.HeaderValue); err != nil {
 			return err
 		}
-		if err := c.checkVersions(batch.Tag); err != nil {
+		if err := c.checkVersions(batch.HeaderValue); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *writerChecks) checkRewind(ctx context.Context, tag sinkwatermark.Tag) error {
+func (c *writerChecks) checkRewind(ctx context.Context, tag sinkwatermark.HeaderValue) error {
 	if tag.Rewind == 0 || c.checked == nil || c.checked[tag.Rewind] {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (c *writerChecks) checkRewind(ctx context.Context, tag sinkwatermark.Tag) e
 }
 
 // checkVersions refuses a table that lacks versions if the join has asked for exact results. A snapshot needs only the last versions.
-func (c *writerChecks) checkVersions(tag sinkwatermark.Tag) error {
+func (c *writerChecks) checkVersions(tag sinkwatermark.HeaderValue) error {
 	s := c.split
 	if tag.Order.Flags&sinkwatermark.SkippedVersions == 0 || c.warned || !s.time.IsTable() || !s.time.Heeds(&tag) || s.time.InSnapshot() {
 		return nil

@@ -270,7 +270,7 @@ func (w *world) read(s *testSplit, args []string) (outcome []string) {
 
 func (w *world) header(watermark string, first int64, o map[string]string, s *testSplit) sinkwatermark.Batch {
 	waited := w.duration(o["waited"]).Microseconds()
-	tag := sinkwatermark.Tag{
+	tag := sinkwatermark.HeaderValue{
 		Writer: sinkwatermark.Writer{Pipeline: "first" + o["writer"]}, Watermark: w.time(watermark) + waited, Time: first - w.time(o["shift"]),
 		Order: sinkwatermark.Order{OutOfOrder: waited, Disorder: waited, Time: sinkwatermark.ColumnOf("at" + o["shift"])},
 	}
@@ -278,7 +278,7 @@ func (w *world) header(watermark string, first int64, o map[string]string, s *te
 	for name := range o {
 		tag.Order.Flags |= flags[name]
 	}
-	return sinkwatermark.Batch{Tag: tag, First: int64(s.position), Last: 255}
+	return sinkwatermark.Batch{HeaderValue: tag, First: int64(s.position), Last: 255}
 }
 
 func (s *testSplit) at() Read { return Read{Position: []byte{s.position}} }

@@ -88,7 +88,7 @@ func (s *Split) HasHeaders(headers []sinkwatermark.Batch) bool {
 
 // Heeds reports whether a watermark header concerns the split. A table needs the writer's own time column, because a
 // delete may have no time from which to measure the difference between two columns.
-func (s *Split) Heeds(header *sinkwatermark.Tag) bool {
+func (s *Split) Heeds(header *sinkwatermark.HeaderValue) bool {
 	switch {
 	case s.upstream == nil:
 		return false
@@ -133,7 +133,7 @@ func (s *Split) observeWithHeaders(rows Rows) {
 		offsets := rows.Offsets[:len(rows.Reached)]
 		first, _ := slices.BinarySearch(offsets, header.First)
 		end, _ := slices.BinarySearch(offsets, header.Last+1)
-		if !s.Heeds(&header.Tag) {
+		if !s.Heeds(&header.HeaderValue) {
 			first = end
 		}
 		s.observeWithoutHeader(rows.Reached[:first], rows.Before[:first])
@@ -212,11 +212,11 @@ func (s *Split) recordHeaders(headers []sinkwatermark.Batch, at Read, now time.T
 		return ""
 	}
 	for _, header := range headers {
-		if !s.Heeds(&header.Tag) {
+		if !s.Heeds(&header.HeaderValue) {
 			continue
 		}
 		u.headerAt = now
-		highest := u.writers.recordHeader(header.Tag, now)
+		highest := u.writers.recordHeader(header.HeaderValue, now)
 		if highest.appliesTo(at) && max(header.Watermark, header.Time) < Sub(highest.watermark, max(s.outOfOrder, header.Order.OutOfOrder)) {
 			rewound = header.Pipeline
 		}

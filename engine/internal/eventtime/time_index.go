@@ -5,16 +5,16 @@ import "time"
 // Minute is the resolution of a partition's event-time index.
 const Minute = int64(time.Minute / time.Microsecond)
 
-// Rise is a row with which the highest event time of a partition has entered another minute.
-type Rise struct {
+// IndexEntry is a row with which the highest event time of a partition has entered another minute.
+type IndexEntry struct {
 	Offset int64
 	Before int64 // the highest event time until then, or MinTime
 	Time   int64
 }
 
-// Rises describes the event times of the rows that an epoch has read from a partition.
-type Rises struct {
-	Rows    []Rise
+// IndexUpdate describes the event times of the rows that an epoch has read from a partition.
+type IndexUpdate struct {
+	Rows    []IndexEntry
 	Highest int64
 }
 

@@ -71,7 +71,7 @@ func (w *Writers) find(name sinkwatermark.Writer, now time.Time) *writer {
 }
 
 // recordHeader records a header that a split has read, and returns its writer's highest answer so far, or nil.
-func (w *Writers) recordHeader(header sinkwatermark.Tag, now time.Time) *Answer {
+func (w *Writers) recordHeader(header sinkwatermark.HeaderValue, now time.Time) *Answer {
 	found := w.find(header.Writer, now)
 	found.header, found.headerAt = header.Watermark, now
 	return found.highest

@@ -22,7 +22,7 @@ type Delay struct {
 }
 
 // delays returns the longest delay of each source.
-func (f Fronts) delays(now time.Time) (all []Delay) {
+func (f WatermarkStatus) delays(now time.Time) (all []Delay) {
 	for _, n := range f.Needs {
 		if d := delayOf(f.Sources[n.Source], n, f.overdue(n.Operator, now), now); d.For >= eventtime.ShortestDelay {
 			all = append(all, d)
@@ -47,7 +47,7 @@ func (f Fronts) delays(now time.Time) (all []Delay) {
 }
 
 // overdue returns how long ago an operator's next result became due, by the foremost of its sources.
-func (f Fronts) overdue(operator string, now time.Time) (longest time.Duration) {
+func (f WatermarkStatus) overdue(operator string, now time.Time) (longest time.Duration) {
 	for _, n := range f.Needs {
 		if s, known := f.Sources[n.Source]; known && n.Operator == operator {
 			longest = max(longest, s.Overdue(n.Watermark, now))

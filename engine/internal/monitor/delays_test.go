@@ -19,9 +19,9 @@ func TestDelaysOfSplitsWithRows(t *testing.T) {
 		"event time that runs fast": {"", time.Second, ""},
 		"a writer that catches up":  {"first", time.Second, ""},
 	} {
-		ahead := Fronts{Needs: []Need{{"counts", "s", minute, now.Add(-c.waited)}}}
+		ahead := WatermarkStatus{Needs: []Need{{"counts", "s", minute, now.Add(-c.waited)}}}
 		ahead.Add("s", eventtime.SourceStatus{Newest: 60 * minute, LastRow: now, Slowest: eventtime.SplitStatus{ID: "t/0", Watermark: 60 * minute, LastRow: now}})
-		var behind Fronts
+		var behind WatermarkStatus
 		behind.Add("s", eventtime.SourceStatus{LastRow: now, Slowest: eventtime.SplitStatus{ID: "t/1", LastRow: now, Writer: c.writer}})
 		var got Delay
 		if all := ahead.with(behind).delays(now); len(all) > 0 {

@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// Fronts is what some shards know of the results that wait for a watermark, and of the splits that make it.
+// WatermarkStatus is what some shards know of the results that wait for a watermark, and of the splits that make it.
 //
 // A result and the split that holds it can be in different shards, and a shard without input reports nothing new. So
-// shards report facts that stay true, and their reader derives each Delay. A Fronts is not modified once it is published.
-type Fronts struct {
+// shards report facts that stay true, and their reader derives each Delay. A WatermarkStatus is not modified once it is published.
+type WatermarkStatus struct {
 	Needs   []Need                            `json:"needs,omitempty"`
 	Sources map[string]eventtime.SourceStatus `json:"sources,omitempty"`
 	// Transactions holds, by source, the oldest open transaction that keeps it from reading on.
@@ -37,7 +37,7 @@ type Need struct {
 }
 
 // Add adds further splits of a source.
-func (f *Fronts) Add(source string, s eventtime.SourceStatus) {
+func (f *WatermarkStatus) Add(source string, s eventtime.SourceStatus) {
 	if f.Sources == nil {
 		f.Sources = map[string]eventtime.SourceStatus{}
 	}
@@ -48,8 +48,8 @@ func (f *Fronts) Add(source string, s eventtime.SourceStatus) {
 }
 
 // with returns the fronts of both sets of shards.
-func (f Fronts) with(o Fronts) Fronts {
-	sum := Fronts{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources), maps.Clone(f.Transactions), map[string]ClockWait{}}
+func (f WatermarkStatus) with(o WatermarkStatus) WatermarkStatus {
+	sum := WatermarkStatus{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources), maps.Clone(f.Transactions), map[string]ClockWait{}}
 	maps.Copy(sum.Clocks, f.Clocks)
 	maps.Copy(sum.Clocks, o.Clocks)
 	for name, t := range o.Transactions {
@@ -61,8 +61,8 @@ func (f Fronts) with(o Fronts) Fronts {
 	return sum
 }
 
-// SetFronts publishes the fronts at a barrier, and dates their needs.
-func (p *Progress) SetFronts(f Fronts) {
+// SetWatermarkStatus publishes the fronts at a barrier, and dates their needs.
+func (p *Progress) SetWatermarkStatus(f WatermarkStatus) {
 	was := p.fronts.Load()
 	f.Transactions = p.openTransactions()
 	for i := range f.Needs {
@@ -81,7 +81,7 @@ func (p *Progress) SetFronts(f Fronts) {
 }
 
 // HasOtherCauses reports whether some fronts differ from the published ones in more than time would tell.
-func (p *Progress) HasOtherCauses(f Fronts) bool {
+func (p *Progress) HasOtherCauses(f WatermarkStatus) bool {
 	if !maps.Equal(p.openTransactions(), p.fronts.Load().Transactions) || len(f.Clocks) != len(p.fronts.Load().Clocks) {
 		return true
 	}

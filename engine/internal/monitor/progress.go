@@ -42,7 +42,7 @@ type Progress struct {
 	edges   []*Port // the ports that a node reads
 	results map[*dsl.Node]*Sampler
 	lost    shardLosses
-	fronts  atomic.Pointer[Fronts]
+	fronts  atomic.Pointer[WatermarkStatus]
 }
 
 // Node measures one node over all its instances.
@@ -85,7 +85,7 @@ func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 func (w *worker) newShard(status Status) *Progress {
 	p := &Progress{worker: w, run: rand.Uint64(), stats: map[*dsl.Node]*Node{}, ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}}
 	p.lost = shardLosses{counted: map[lossKey]int64{}, inBefore: map[*dsl.Node][2]int64{}, recent: map[lossKey][2]int64{}, in: map[*dsl.Node]int64{}}
-	p.fronts.Store(&Fronts{})
+	p.fronts.Store(&WatermarkStatus{})
 	p.Life.changed = w.Changed
 	p.Life.Set(status, "")
 	p.Watermark.Store(columnar.MinTime)
@@ -183,7 +183,7 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 // StandBy records that another worker has the shard, and with it the current positions.
 func (p *Progress) StandBy() {
 	p.Life.Set(StatusStandby, "")
-	p.fronts.Store(&Fronts{})
+	p.fronts.Store(&WatermarkStatus{})
 	for _, m := range p.meters {
 		m.Track(nil)
 	}

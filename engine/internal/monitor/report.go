@@ -13,18 +13,18 @@ import (
 // report is what a shard tells the other workers of itself, as JSON. It has no text from rows or
 // errors: who may read the shards topic need not be allowed to read the input.
 type report struct {
-	Run          uint64        `json:"run"`
-	Status       Status        `json:"status"`
-	RowsIn       int64         `json:"rows_in,omitzero"`
-	RowsWritten  *int64        `json:"rows_written"` // nil from an earlier release
-	Late         int64         `json:"late,omitzero"`
-	Commits      int64         `json:"commits,omitzero"`
-	Aborts       int64         `json:"aborts,omitzero"`
-	CommitMedian time.Duration `json:"commit_ns,omitzero"`
-	Watermark    time.Time     `json:"watermark,omitzero"`
-	Fronts       Fronts        `json:"fronts,omitzero"`
-	Nodes        []nodeReport  `json:"nodes"`
-	Edges        [][2]int64    `json:"edges"` // rows and bytes, in the order of Stats.Edges
+	Run          uint64          `json:"run"`
+	Status       Status          `json:"status"`
+	RowsIn       int64           `json:"rows_in,omitzero"`
+	RowsWritten  *int64          `json:"rows_written"` // nil from an earlier release
+	Late         int64           `json:"late,omitzero"`
+	Commits      int64           `json:"commits,omitzero"`
+	Aborts       int64           `json:"aborts,omitzero"`
+	CommitMedian time.Duration   `json:"commit_ns,omitzero"`
+	Watermark    time.Time       `json:"watermark,omitzero"`
+	Fronts       WatermarkStatus `json:"fronts,omitzero"`
+	Nodes        []nodeReport    `json:"nodes"`
+	Edges        [][2]int64      `json:"edges"` // rows and bytes, in the order of Stats.Edges
 }
 
 // nodeReport has the numbers of a NodeStats.

@@ -14,7 +14,7 @@ import (
 type tally struct {
 	Stats
 	metered []bool // by node: its Lag counts, known or not
-	fronts  Fronts
+	fronts  WatermarkStatus
 }
 
 // add adds the shards of o, which it may modify.
@@ -92,7 +92,7 @@ func (t *tally) total() {
 func (t *tally) dropLevels() {
 	t.Watermark = time.Time{}
 	t.HasTime = false
-	t.fronts, t.Delays = Fronts{}, nil
+	t.fronts, t.Delays = WatermarkStatus{}, nil
 	t.CommitMedian = 0
 	t.Lag = Lag{}
 	clear(t.metered)

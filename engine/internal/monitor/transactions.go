@@ -9,7 +9,7 @@ import (
 
 // openTransactions returns what the lag meters have found; see Fronts.Transactions.
 func (p *Progress) openTransactions() map[string]connector.OpenTransaction {
-	var found Fronts
+	var found WatermarkStatus
 	for n, m := range p.meters {
 		if t := m.OpenTransaction(); !t.Since.IsZero() {
 			found.addTransaction(n.Name, t)
@@ -19,7 +19,7 @@ func (p *Progress) openTransactions() map[string]connector.OpenTransaction {
 }
 
 // addTransaction keeps the older one of a source.
-func (f *Fronts) addTransaction(source string, t connector.OpenTransaction) {
+func (f *WatermarkStatus) addTransaction(source string, t connector.OpenTransaction) {
 	if f.Transactions == nil {
 		f.Transactions = map[string]connector.OpenTransaction{}
 	}

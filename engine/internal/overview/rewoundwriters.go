@@ -54,7 +54,7 @@ func rewoundWriter(r *client.Records) string {
 		if string(all.Key) != sinkwatermark.Header {
 			continue
 		}
-		if tag, ok := sinkwatermark.ParseTag(all.Value); ok && tag.Rewind != 0 {
+		if tag, ok := sinkwatermark.ParseHeaderValue(all.Value); ok && tag.Rewind != 0 {
 			return tag.Pipeline
 		}
 	}

@@ -77,15 +77,15 @@ func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
 	return order
 }
 
-// EmptyTag returns a tag that only names the writer. No reader's watermark heeds a table without a time column.
-func (p *Plan) EmptyTag(sink *dsl.Node) sinkwatermark.Tag {
+// EmptyHeader returns a tag that only names the writer. No reader's watermark heeds a table without a time column.
+func (p *Plan) EmptyHeader(sink *dsl.Node) sinkwatermark.HeaderValue {
 	writer := sinkwatermark.Writer{Pipeline: p.Graph.Name, Target: sinkwatermark.TargetOf(sink.Sink.Topic + sink.Sink.TopicPrefix)}
-	return sinkwatermark.Tag{Writer: writer, Watermark: columnar.MinTime, Time: columnar.MinTime, Order: sinkwatermark.Order{Flags: sinkwatermark.Table}}
+	return sinkwatermark.HeaderValue{Writer: writer, Watermark: columnar.MinTime, Time: columnar.MinTime, Order: sinkwatermark.Order{Flags: sinkwatermark.Table}}
 }
 
-// RefreshTag returns the tag of the batches with which a refresh writes a table's sink. It moves no reader's watermark.
-func (p *Plan) RefreshTag(sink *dsl.Node) sinkwatermark.Tag {
-	tag := p.EmptyTag(sink)
+// RefreshHeader returns the tag of the batches with which a refresh writes a table's sink. It moves no reader's watermark.
+func (p *Plan) RefreshHeader(sink *dsl.Node) sinkwatermark.HeaderValue {
+	tag := p.EmptyHeader(sink)
 	if p.CarriesWatermark(sink) {
 		tag.Order = p.OrderOf([]*dsl.Node{sink})
 	}

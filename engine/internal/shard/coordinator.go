@@ -193,7 +193,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 			return false, err
 		}
 	}
-	s.Progress.SetFronts(ex.Fronts(acks))
+	s.Progress.SetWatermarkStatus(ex.WatermarkStatus(acks))
 	ex.Pace(acks, time.Since(s.Commits.Began()))
 	s.released.advance(acks, ended || stopping || s.peers.Draining() || len(acks.Unfinished) > 0 || s.released.overdue())
 	complete := true

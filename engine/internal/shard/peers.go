@@ -87,7 +87,7 @@ func (s *Shard) rest(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
 	if err != nil || s.Commits.HasChanges(acks) || ex.Link.HasNews() || ex.AwaitsWhole() || s.Outboxes.CatchingUp() {
 		return false, err
 	}
-	if !s.pause.on && s.Progress.HasOtherCauses(acks.Fronts) { // only a commit reports them
+	if !s.pause.on && s.Progress.HasOtherCauses(acks.WatermarkStatus) { // only a commit reports them
 		return false, nil
 	}
 	s.publishWatermark(acks)

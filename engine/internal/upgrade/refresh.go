@@ -175,7 +175,7 @@ func (r *refresher) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	side.Carry(r.plan.RefreshTag(r.sink))
+	side.Carry(r.plan.RefreshHeader(r.sink))
 	push := side.Push
 	if r.stale == deleteStale {
 		push = side.Deleting()

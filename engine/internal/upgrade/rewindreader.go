@@ -45,10 +45,10 @@ type snapshotReader struct {
 	caughtUp bool
 }
 
-// Tagged implements connector.WatermarkReader.
-func (r *snapshotReader) Tagged() []sinkwatermark.Batch {
+// WatermarkHeaders implements connector.WatermarkReader.
+func (r *snapshotReader) WatermarkHeaders() []sinkwatermark.Batch {
 	if tags, ok := r.Reader.(connector.WatermarkReader); ok {
-		return tags.Tagged()
+		return tags.WatermarkHeaders()
 	}
 	return nil
 }

@@ -112,12 +112,12 @@ func (l *life) run(file string) {
 		split := connectors.Split{ID: p.plan.SourceTopic(f.Head) + "/0"}
 		l.must(p.last.AddSplits(f.Head, []connectors.Split{split}))
 		l.must(epoch.AddSplit(f.Head, split.ID, committed.SplitState{Known: true, Position: committed.PositionOf(daysRead), Watermark: noon(daysRead - 1)}))
-		read := &eventtime.Rises{Highest: columnar.MinTime}
+		read := &eventtime.IndexUpdate{Highest: columnar.MinTime}
 		for day := range int64(daysRead) {
-			read.Rows, read.Highest = append(read.Rows, eventtime.Rise{Offset: day, Before: read.Highest, Time: noon(day)}), noon(day)
+			read.Rows, read.Highest = append(read.Rows, eventtime.IndexEntry{Offset: day, Before: read.Highest, Time: noon(day)}), noon(day)
 		}
 		if f.Head.EventTime != nil {
-			epoch.AddRises(f.Head, split.ID, read)
+			epoch.AddIndexUpdate(f.Head, split.ID, read)
 		}
 	}
 	watermarks := map[*dsl.Node]int64{}

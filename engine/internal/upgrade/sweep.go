@@ -36,7 +36,7 @@ func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (e
 		return err
 	}
 	out := r.commits.Txn.NewWriter(ctx).(connectors.BatchWriter)
-	tag := client.Header{Key: []byte(sinkwatermark.Header), Value: r.plan.RefreshTag(r.sink).Append(nil)}
+	tag := client.Header{Key: []byte(sinkwatermark.Header), Value: r.plan.RefreshHeader(r.sink).Append(nil)}
 	tombstone := []client.Message{{BatchHeader: func() client.Header { return tag }}}
 	return stale.each(func(partition int32, key []byte) error {
 		tombstone[0].Partition, tombstone[0].Key = partition, key

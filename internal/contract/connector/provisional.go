@@ -11,8 +11,8 @@ const ProvisionalHeader = "millrace-provisional"
 
 // ProvisionalSink is a sink that can write the header.
 type ProvisionalSink interface {
-	// Tag gives the rows of the following calls of Write these hashes, by row number. nil ends that.
-	Tag(hashes []uint64)
+	// MarkProvisional gives the rows of the following calls of Write these hashes, by row number. nil ends that.
+	MarkProvisional(hashes []uint64)
 }
 
 // AppendProvisional appends the header's value for a hash.

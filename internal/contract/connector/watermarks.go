@@ -9,17 +9,17 @@ import (
 // WatermarkSink is a connectors.LogSink that can give its batches a sinkwatermark.Tag.
 type WatermarkSink interface {
 	// CarryWatermark precedes the first Write.
-	CarryWatermark(NextTag)
+	CarryWatermark(NextHeader)
 }
 
-// NextTag returns the tag for the rows of a Write, without its Time, or false if readers need none. apart says that
+// NextHeader returns the tag for the rows of a Write, without its Time, or false if readers need none. apart says that
 // the sink writes each partition of its input to a partition of its own.
-type NextTag func(apart bool) (sinkwatermark.Tag, bool)
+type NextHeader func(apart bool) (sinkwatermark.HeaderValue, bool)
 
 // WatermarkReader is a connectors.Reader that finds tags.
 type WatermarkReader interface {
-	// Tagged returns, in order, the batches that may have rows in the last Read.
-	Tagged() []sinkwatermark.Batch
+	// WatermarkHeaders returns, in order, the batches that may have rows in the last Read.
+	WatermarkHeaders() []sinkwatermark.Batch
 }
 
 // WatermarkSource is a connectors.Source whose readers find tags.

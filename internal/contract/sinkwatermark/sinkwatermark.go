@@ -34,8 +34,8 @@ type Writer struct {
 	Target   Target
 }
 
-// Tag is the value of a Header. Times are in microseconds.
-type Tag struct {
+// HeaderValue is the value of a Header. Times are in microseconds.
+type HeaderValue struct {
 	Writer
 	Watermark int64 // before the batch
 	Time      int64 // the event time of the record that has the header
@@ -45,7 +45,7 @@ type Tag struct {
 }
 
 // Append encodes a tag.
-func (t Tag) Append(dst []byte) []byte {
+func (t HeaderValue) Append(dst []byte) []byte {
 	dst = t.Order.append(appendNumbers(t.Writer.append(dst), t.Watermark, t.Time))
 	if t.Rewind != 0 {
 		dst = appendNumbers(dst, t.Rewind)
@@ -53,11 +53,11 @@ func (t Tag) Append(dst []byte) []byte {
 	return dst
 }
 
-// ParseTag reverses Tag.Append. It returns false for any other text.
-func ParseTag(value []byte) (t Tag, ok bool) {
+// ParseHeaderValue reverses Tag.Append. It returns false for any other text.
+func ParseHeaderValue(value []byte) (t HeaderValue, ok bool) {
 	f := fields(value)
 	if !f.writer(&t.Writer) || !f.numbers(&t.Watermark, &t.Time) {
-		return Tag{}, false
+		return HeaderValue{}, false
 	}
 	t.Order = f.order()
 	if !f.numbers(&t.Rewind) {
@@ -137,6 +137,6 @@ func CommittedIn(id string) map[Target]int64 {
 
 // Batch is a record batch with a Tag, from the offset of the record that has it to the last.
 type Batch struct {
-	Tag
+	HeaderValue
 	First, Last int64
 }

@@ -9,11 +9,11 @@ import (
 func TestFormats(t *testing.T) {
 	w := Writer{"clean", TargetOf("a")}
 	order := Order{OutOfOrder: 5, Disorder: 6, Flags: NoneLate | ByRows, Time: ColumnOf("a")}
-	for text, tag := range map[string]Tag{
+	for text, tag := range map[string]HeaderValue{
 		"clean 3904355907 -5 7 5 6 9 3904355907 0":    {w, -5, 7, order, 0},
 		"clean 3904355907 -5 7 5 6 9 3904355907 0 41": {w, -5, 7, order, 41},
 	} {
-		if parsed, _ := ParseTag([]byte(text)); parsed != tag || string(tag.Append(nil)) != text {
+		if parsed, _ := ParseHeaderValue([]byte(text)); parsed != tag || string(tag.Append(nil)) != text {
 			t.Errorf("the tag is %q, and is parsed as %v", tag.Append(nil), parsed)
 		}
 	}
@@ -35,7 +35,7 @@ func TestFormats(t *testing.T) {
 
 func TestFormatsWithoutAnOrder(t *testing.T) {
 	w := Writer{"clean", TargetOf("a")}
-	if got, ok := ParseTag([]byte("clean 3904355907 -5 7")); !ok || got != (Tag{Writer: w, Watermark: -5, Time: 7}) {
+	if got, ok := ParseHeaderValue([]byte("clean 3904355907 -5 7")); !ok || got != (HeaderValue{Writer: w, Watermark: -5, Time: 7}) {
 		t.Errorf("the tag is %v", got)
 	}
 	if got := HoldIn("v1 3 4 held clean 3904355907 9 -2"); got != (Hold{Writer: w, Newest: 9, Shift: -2}) {
@@ -49,11 +49,11 @@ func FuzzTag(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
-		tag, ok := ParseTag(value)
+		tag, ok := ParseHeaderValue(value)
 		if !ok {
 			return
 		}
-		if again, _ := ParseTag(tag.Append(nil)); again != tag {
+		if again, _ := ParseHeaderValue(tag.Append(nil)); again != tag {
 			t.Errorf("%v becomes %v", tag, again)
 		}
 		if hold := (Hold{Writer: tag.Writer, Newest: tag.Time, Shift: tag.Watermark, Order: tag.Order}); HoldIn(WithHold("v1 1", hold)) != hold {
