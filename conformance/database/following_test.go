@@ -314,17 +314,17 @@ func TestMaintenanceInOtherTargets(t *testing.T) {
 
 func TestMySQLMaintenanceReadsNoRows(t *testing.T) {
 	t.Parallel()
-	tables := []struct{ name, column, declared, by, limit string }{
-		{"by_day", "date", "date", "RANGE COLUMNS (k)", "'2026-03-0%d'"},
-		{"by_days", "datetime", "timestamp", "RANGE (to_days(k))", "to_days('2026-03-0%d')"},
-		{"by_time", "timestamp", "timestamp", "RANGE (unix_timestamp(k))", "unix_timestamp('2026-03-0%d')"},
-		{"by_number", "int", "int64", "RANGE (k)", "2026030%d"},
+	tables := []struct{ name, column, declared, by, limit, first string }{
+		{"by_day", "date", "date", "RANGE COLUMNS (k)", "'2026-03-0%d'", ""},
+		{"by_days", "datetime", "timestamp", "RANGE (to_days(k))", "to_days('2026-03-0%d')", "PARTITION invalid VALUES LESS THAN (0),"},
+		{"by_time", "timestamp", "timestamp", "RANGE (unix_timestamp(k))", "unix_timestamp('2026-03-0%d')", ""},
+		{"by_number", "int", "int64", "RANGE (k)", "2026030%d", ""},
 	}
 	eachCopy(t, func(c *copying) {
 		f := &following{copying: c}
 		each := func(statements string) {
 			for _, table := range tables {
-				text := strings.NewReplacer("$k", table.column, "$by", table.by).Replace(statements)
+				text := strings.NewReplacer("$k", table.column, "$by", table.by, "$first", table.first).Replace(statements)
 				for day := range 6 {
 					text = strings.ReplaceAll(text, fmt.Sprint("<", day), fmt.Sprintf("VALUES LESS THAN ("+table.limit+")", day))
 				}
@@ -333,19 +333,24 @@ func TestMySQLMaintenanceReadsNoRows(t *testing.T) {
 		}
 		const fill = "REPLACE @ VALUES (1, 'x', 1, 20260301), (2, 'x', 2, 20260302), (3, 'y', 3, 20260303), (4, 'y', 4, 20260304)"
 		each("CREATE TABLE @ (id int, s text, a int, k $k NOT NULL, PRIMARY KEY (id, k)) PARTITION BY $by " +
-			"(PARTITION a <2, PARTITION b <3, PARTITION c <4, PARTITION z VALUES LESS THAN (MAXVALUE)) |" + fill)
+			"($first PARTITION a <2, PARTITION b <3, PARTITION c <4, PARTITION z VALUES LESS THAN (MAXVALUE)) |" + fill)
 		for _, table := range tables {
 			f.declare(table.name, "id: int64, s: string|null, a: int64|null, k: "+table.declared, "id, k")
 		}
 		f.addQuery()
 		c.start()
 		f.awaitSums()
-		for _, step := range [][2]string{
+		steps := [][2]string{
 			{"live", "ALTER TABLE @ TRUNCATE PARTITION b"},
 			{"stopped", fill + "| ALTER TABLE @ REORGANIZE PARTITION z INTO (PARTITION d <5, PARTITION z VALUES LESS THAN (MAXVALUE)) |" +
 				"ALTER TABLE @ DROP PARTITION b |" + fill + "| ALTER TABLE @ TRUNCATE PARTITION c"},
 			{"live", fill + "| ALTER TABLE @ DROP PARTITION a, d"},
-		} {
+			{"stopped", fill + "| ALTER TABLE @ TRUNCATE PARTITION ALL |" + fill + "| ALTER TABLE @ TRUNCATE PARTITION c"},
+		}
+		if strings.Contains(c.Name(), mariadb) { // MySQL lacks IF EXISTS
+			steps = append(steps, [2]string{"live", "ALTER TABLE @ DROP PARTITION IF EXISTS a |" + fill + "| ALTER TABLE @ DROP PARTITION IF EXISTS b, c"})
+		}
+		for _, step := range steps {
 			each("UPDATE @ SET a = a + 1") // the bounds that the catalog has now are committed with that
 			f.awaitSums()
 			f.migrate(step[0], func() { each(step[1]) })

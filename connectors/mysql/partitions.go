@@ -27,10 +27,15 @@ FROM information_schema.partitions WHERE partition_method IN ('RANGE', 'RANGE CO
 // partitionExpression matches a column, or a function of it.
 var partitionExpression = regexp.MustCompile("(?i)^(?:(to_days|year|unix_timestamp)\\()?`?([^`(),+*/ -]+)`?\\)?$")
 
+// beforeYearOne matches a date that no row can have. Many tables begin with a partition below it, for invalid dates.
+var beforeYearOne = regexp.MustCompile(`^(0000|-\d{4,})-\d\d-\d\d`)
+
 // ranges is the partitions of a table. It is stored as JSON, and is never modified.
 type ranges struct {
 	Column string      `json:"column"`
 	Known  []partition `json:"known"`
+	// Complete is set if the table has no other partitions. Only the catalog can tell that.
+	Complete bool `json:"complete,omitempty"`
 }
 
 // partition has the rows in [From, To), as the column prints them. "" is no limit.
@@ -88,7 +93,7 @@ func parseRanges(rows [][]string) *ranges {
 	if found == nil {
 		return nil
 	}
-	r, from := &ranges{Column: found[2]}, ""
+	r, from := &ranges{Column: found[2], Complete: true}, ""
 	for _, row := range rows {
 		to, ok := parseLimit(strings.ToLower(found[1]), row[2])
 		if !ok {
@@ -119,8 +124,8 @@ func parseLimit(function, bound string) (value string, ok bool) {
 	return value, err == nil
 }
 
-// adoptRanges puts those that the stream has caught up with into the positions, between transactions. It reports
-// whether that has changed any.
+// adoptRanges copies partition bounds from the catalog into each table's position, once the binlog has reached the GTID
+// set at which the bounds were read. It runs between transactions, and reports whether a position has changed.
 func (s *stream) adoptRanges() (changed bool) {
 	if !s.rangesDue {
 		return false
@@ -130,7 +135,7 @@ func (s *stream) adoptRanges() (changed bool) {
 		switch now, was := m.ahead.ranges, m.pos.Partitions; {
 		case now == nil:
 		case s.cursor.Covers(m.ahead.at):
-			changed = changed || was == nil || !slices.Equal(was.Known, now.Known)
+			changed = changed || was == nil || !was.Complete || !slices.Equal(was.Known, now.Known)
 			m.pos.Partitions, m.ahead = now, rangesAhead{}
 		default:
 			s.rangesDue = true
@@ -148,6 +153,8 @@ func (s *stream) takePartitions(ctx context.Context, m *member, e binlog.Effect)
 	if e.Partitions == nil {
 		if r != nil && r.isOutdatedBy(e) {
 			m.pos.Partitions = nil
+		} else if r != nil { // the statement may add a partition
+			m.pos.Partitions = &ranges{Column: r.Column, Known: r.Known}
 		}
 		return false, nil
 	}
@@ -161,7 +168,11 @@ func (s *stream) takePartitions(ctx context.Context, m *member, e binlog.Effect)
 		m.counted++
 		return true, nil
 	}
-	span := m.spanOf(e.Partitions)
+	names := r.existing(e.Partitions)
+	if len(names) == 0 {
+		return true, nil
+	}
+	span := m.spanOf(names)
 	if span == nil || len(m.pos.Ranges) > 0 { // a later part of the snapshot can have new rows there
 		return false, nil
 	}
@@ -184,9 +195,30 @@ func (r *ranges) isOutdatedBy(e binlog.Effect) bool {
 	return e.Kind != binlog.Alters || e.Repartitions || hasName(e.Dropped, r.Column) || slices.ContainsFunc(e.Modified, redefined)
 }
 
+// existing leaves out the names that are known to be no partition, as after DROP PARTITION IF EXISTS. r can be nil.
+func (r *ranges) existing(names []string) []string {
+	if r == nil || !r.Complete {
+		return names
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return r.index(name) < 0 })
+}
+
+// index returns the position of a partition in Known, or -1.
+func (r *ranges) index(name string) int {
+	return slices.IndexFunc(r.Known, func(p partition) bool { return strings.EqualFold(p.Name, name) })
+}
+
+// lowerLimit returns From, or no limit if From is before all dates.
+func (p partition) lowerLimit() string {
+	if beforeYearOne.MatchString(p.From) {
+		return ""
+	}
+	return p.From
+}
+
 // without forgets some partitions. The range of one that is dropped passes to the next.
 func (r *ranges) without(names []string, dropped bool) *ranges {
-	rest, all := &ranges{Column: r.Column}, slices.Clone(r.Known)
+	rest, all := &ranges{Column: r.Column, Complete: r.Complete && dropped}, slices.Clone(r.Known)
 	for i, p := range all {
 		if !hasName(names, p.Name) {
 			rest.Known = append(rest.Known, p)
@@ -209,11 +241,11 @@ func (m *member) spanOf(names []string) (span reread.Span) {
 	}
 	parser := &columnParser{column: m.columns[index], key: true}
 	for _, name := range names {
-		i := slices.IndexFunc(r.Known, func(p partition) bool { return strings.EqualFold(p.Name, name) })
+		i := r.index(name)
 		if i < 0 {
 			return nil
 		}
-		bound, ok := m.Bound(index, parser, r.Known[i].From, r.Known[i].To, nil)
+		bound, ok := m.Bound(index, parser, r.Known[i].lowerLimit(), r.Known[i].To, nil)
 		if !ok {
 			return nil
 		}

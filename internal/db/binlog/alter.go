@@ -46,6 +46,10 @@ func (p *parser) alter() Effect {
 
 // ownClause reads the beginning of a clause that alters the table itself.
 func (p *parser) ownClause(e *Effect) {
+	if p.accept("TRUNCATE", "PARTITION", "ALL") {
+		*e = Effect{Kind: Truncates, Verb: "TRUNCATE PARTITION"}
+		return
+	}
 	for verb, removes := range wholesale {
 		if p.accept(strings.Fields(verb)...) {
 			e.Kind = Replaces
@@ -107,7 +111,7 @@ func (p *parser) repartitions() bool {
 	return false
 }
 
-// partitionNames reads a list of them. It returns nil for all, or if the table itself is only guessed.
+// partitionNames reads a list of them. It returns nil for ALL, or if the table itself is only guessed.
 func (p *parser) partitionNames() (names []string) {
 	p.accept("IF", "EXISTS")
 	if p.is("ALL") || p.kind == endToken || p.guessed {
