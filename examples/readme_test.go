@@ -19,10 +19,10 @@ import (
 func TestReadmeRuns(t *testing.T) {
 	t.Parallel()
 	commands := blocks(t, "../README.md", "")[0]
-	if !slices.Contains(commands, ". .ci/env && go test ./...") {
+	if !slices.Contains(commands, "go test ./...") {
 		t.Errorf("README.md does not name the test command first: %q", commands)
 	}
-	const program = ". .ci/env && go run ./cmd/millrace "
+	const program = "go run ./cmd/millrace "
 	at := slices.IndexFunc(commands, func(c string) bool { return strings.HasPrefix(c, program) })
 	if at < 0 {
 		t.Fatalf("README.md has no command that begins %q", program)
