@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/google/rpmpack v0.7.1
 	github.com/klauspost/compress v1.20.5
-	golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
+	golang.org/x/crypto/x509roots/fallback v0.0.0-20261222204925-9fdfd382df7f
 )
 
 require (
