@@ -14,7 +14,7 @@
 //
 // Different keys are in no particular order.
 //
-// Without event time, rows do not wait and timers follow the clock, in place of rules 1 and 2; see clock.go.
+// Without event time, rows do not wait and timers follow the clock, in place of rules 1 and 2; see timer_clock.go.
 package keyed
 
 import (
@@ -68,7 +68,7 @@ type Prefilterer interface {
 	Prefilter(b *columnar.Batch, out operators.Output) ([]int32, error)
 }
 
-// Cache is a Handler that can keep states decoded from one call to the next; see run.go. The first call with some
+// Cache is a Handler that can keep states decoded from one call to the next; see call_cached_run.go. The first call with some
 // Call.Cached has the next unused number, and is the only one that reads Call.State. None replaces it.
 type Cache interface {
 	// Encode returns a cached state as a call would have left it in Call.State. It is valid until the next call.

@@ -45,7 +45,7 @@ func (c *computation) needsRows(k call) bool {
 }
 
 // combiner runs the operator's own Process on scratch state, so rows are accumulated by the same code on
-// both sides of the exchange. Each group of that state becomes a partial; see partials.go.
+// both sides of the exchange. Each group of that state becomes a partial; see combine_partials.go.
 type combiner struct {
 	filler   operators.Operator
 	groups   *windowTables

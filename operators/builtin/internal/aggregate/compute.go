@@ -58,11 +58,11 @@ type computation struct {
 	positions bool
 	notes     []string // what each column is, for the state's layout
 	warnings  spec.Errors
-	emptyRow  bool     // there is a result for no input; see emptyrow.go
-	guarded   []string // the arguments of the last call that are null where they fail; see tried.go
-	combined  bool     // the entry that is being planned has different calls; see late.go
+	emptyRow  bool     // there is a result for no input; see totals_empty_row.go
+	guarded   []string // the arguments of the last call that are null where they fail; see compute_try.go
+	combined  bool     // the entry that is being planned has different calls; see edit_late_calls.go
 	late      operator.LateCalls
-	flags     []string // the columns that waiting rows have for the late calls; see late.go
+	flags     []string // the columns that waiting rows have for the late calls; see edit_late_calls.go
 	masks     []uint32 // the words of the masked calls
 	// definitions has a text for each entry; see operator.Definer.
 	definitions map[string]string
@@ -389,76 +389,4 @@ func (c *computation) openTraces(v *statestore.View, t *table.Traces) error {
 		return nil
 	}
 	return t.Open(v)
-}
-
-// accumulators creates an accumulator for each call.
-func (c *computation) accumulators() []aggfunc.Accumulator {
-	accs := make([]aggfunc.Accumulator, len(c.calls))
-	for i, call := range c.calls {
-		accs[i] = call.plan.New(call.location)
-		if call.tried {
-			accs[i] = tolerant{accs[i]}
-		}
-	}
-	return accs
-}
-
-// splitDistinct returns the accumulators that keep elements, by the index of these, and a copy of accs
-// with nil in their place.
-func splitDistinct(accs []aggfunc.Accumulator) (distinct []*aggfunc.Distinct, others []aggfunc.Accumulator) {
-	others = slices.Clone(accs)
-	for i, acc := range accs {
-		if d, ok := acc.(*aggfunc.Distinct); ok {
-			distinct, others[i] = append(distinct, d), nil
-		}
-	}
-	return distinct, others
-}
-
-// addTo adds p's rows to all accumulators that are not nil; values holds the results of c.programs, and then
-// the flags if the rows have waited.
-func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
-	if flags := values[len(c.programs):]; len(flags) > 0 {
-		c.maskLacking(p, flags)
-	}
-	for i, acc := range accs {
-		call := &c.calls[i]
-		if call.shared || acc == nil {
-			continue
-		}
-		var arg arrow.Array
-		if call.arg >= 0 {
-			arg = values[call.arg]
-		}
-		if call.by >= 0 {
-			p.By = values[call.by]
-		}
-		p.Args = call.pick(p.Args[:0], values)
-		if err := acc.Add(p, arg); err != nil {
-			if errors.Is(err, aggfunc.ErrUnvalidated) {
-				c.validating.Store(true)
-			}
-			return err
-		}
-	}
-	return nil
-}
-
-// merge applies m to all accumulators that are not nil.
-func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error {
-	if len(m.Src) == 0 { // a table without rows has no words either
-		return nil
-	}
-	if c.masks != nil {
-		c.mergeMasks(m)
-	}
-	for i, acc := range accs {
-		if c.calls[i].shared || acc == nil {
-			continue
-		}
-		if err := acc.Merge(m); err != nil {
-			return err
-		}
-	}
-	return nil
 }

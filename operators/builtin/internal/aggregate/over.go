@@ -20,7 +20,7 @@ const (
 	overPendingSpace
 )
 
-// over runs the verb over. Process only counts rows in state; see overrows.go. The end of an epoch computes the
+// over runs the verb over. Process only counts rows in state; see over_rows.go. The end of an epoch computes the
 // partitions that have changed, and emits the results that differ from the stored ones.
 //
 // One row can change the results of all others, so that can take steps.

@@ -3,127 +3,20 @@ package aggregate
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/contract/hints"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
-	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/verb"
-	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
-
-// State versions of an aggregate without window, besides histogramVersion and sharedVersion.
-const (
-	totalsVersion  = 1
-	orderedVersion = 4 // over a table, min_by and max_by store the second argument with the result
-)
-
-// planTotals plans an aggregate without window: a table with one row per key. final is set for its operators.Plan.Final.
-func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool) (*operators.Plan, error) {
-	if fill := c.Get("fill"); fill.Set {
-		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
-	}
-	list, compute := c.Get("compute"), planCompute(c, by.Columns, window.Assigner{}, nil)
-	if compute == nil {
-		return nil, c.Err()
-	}
-	key, taken := by.Names, slices.Clone(by.Names)
-	ofTable := in.Tables[0] != nil
-	compute.withoutWindow(ofTable, final)
-	for _, e := range list.Map {
-		if slices.Contains(taken, e.Key) {
-			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)
-		}
-		taken = append(taken, e.Key)
-	}
-	for _, call := range compute.calls {
-		switch f, name := call.plan, call.function.Name; {
-		case ofTable && f.Positions:
-			c.Errorf(call.pos, "table-function", "%s needs event time, which table rows do not have", name).
-				Hint = "order by a column instead, for instance max_by(status, changed_at)"
-		case ofTable && !f.Retractable && !f.Elements:
-			err := c.Errorf(call.pos, "table-function", "%s cannot retract a row when a table replaces it", name)
-			err.Hint = "count_distinct can, and is exact"
-			if call.function.PlanArgs != nil {
-				err.Hint = "give it a Retract function where the program registers it"
-			}
-		case f.Positions && f.OverTable == nil && !in.EventTime[0]: // what works over a table needs no time
-			c.Errorf(call.pos, "event-time", "%s needs event time, which the input does not have", name).Hint = hints.EventTime
-		}
-	}
-	if err := c.Err(); err != nil {
-		return nil, err
-	}
-	if (ofTable || in.Config.Values[question.EmptyRow].Bool) && len(key) == 0 {
-		compute.planEmptyRow(list)
-	}
-	output, err := columnar.NewSchema(slices.Concat(by.Columns, compute.columns)...)
-	if err != nil {
-		return nil, err
-	}
-	compute.reserved = 1 // the number of rows
-	compute.assignState()
-	if compute.elements > compute.maxElements {
-		return nil, spec.Errorf(list.Pos, "range", "an aggregate over a table has at most %d functions that keep values", compute.maxElements)
-	}
-	if !ofTable {
-		compute.shareSets()
-	}
-	compute.header, compute.newest = fmt.Sprintf("by {%s} compute ", by), sharedVersion
-	compute.convert = convertTotals
-	plan := &operators.Plan{
-		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
-		Columns: [][]string{verb.ColumnsOf(c.Schema, compute.programs, key...)},
-		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
-		StateVersion: totalsVersion, StateLayout: compute.header + compute.layoutText(),
-		KeepsTraces: true,
-	}
-	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
-		t := newTotals(output, len(key), compute)
-		return t, &t.state
-	})
-	expires := table.PlanExpiry(c, in, by, true, plan).WithFlags(plan, compute.flags, compute.lateColumns(key))
-	if expire := c.Get("expire"); expire.Duration > 0 && compute.elements > maxExpiringElements {
-		c.Errorf(expire.Pos, "range", "with expire, at most %d functions may keep their distinct values", maxExpiringElements).Hint =
-			"compute the others in a second aggregate of the same rows"
-	}
-	plan.New = func() (operators.Operator, error) {
-		t := newTotals(output, len(key), compute)
-		t.expires = expires
-		return t, nil
-	}
-	if !plan.Expires && slices.ContainsFunc(compute.calls, func(k call) bool { return k.plan.Final != nil }) {
-		once, err := planTotals(c, in, by, true)
-		if err != nil {
-			return nil, err
-		}
-		plan.Final = func(p *operators.Plan, _ []string) { p.New = once.New }
-	}
-	if compute.hasHistograms() {
-		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
-	}
-	if ofTable && slices.ContainsFunc(compute.calls, func(k call) bool { return k.by >= 0 }) {
-		plan.StateVersion, plan.OldestState = orderedVersion, totalsVersion
-	}
-	if compute.sharedSets > 0 {
-		plan.StateVersion, plan.OldestState = sharedVersion, totalsVersion
-	}
-	for _, p := range compute.programs {
-		plan.Notes = append(plan.Notes, verb.Note("argument", p))
-	}
-	return compute.finish(c, by, plan)
-}
 
 // totals runs an aggregate without a window. Its state is one group of tables, with the
 // number of rows in the first word of each key.
@@ -412,89 +305,12 @@ func (t *totals) emitRows(page *statestore.Table, slots []statestore.Slot, out o
 	return nil
 }
 
-// results holds the output rows of groups: key columns, then computed columns.
-type results struct {
-	keys     int // number of leading key columns
-	cols     []*columnar.Buffer
-	batch    columnar.Batch
-	computed []int         // the columns after the key
-	text     table.Encoded // of those, to compare rows
-	causes   []error       // by row: why the result failed
-	picked   []int32       // the rows to emit
-	key      []byte
+// ReadKey implements operators.KeyReader.
+func (t *totals) ReadKey(partition int32, key []byte, out operators.Output) error {
+	return t.scan(table.OneKey(partition, key), out)
 }
 
-func newResults(schema *columnar.Schema, keys int) results {
-	return results{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, computed: verb.AllColumns(schema)[keys:]}
-}
-
-func (r *results) reset() {
-	for _, c := range r.cols {
-		c.Reset(c.Type)
-	}
-	r.causes, r.picked = r.causes[:0], r.picked[:0]
-}
-
-// add appends the rows of the groups in slots of t, whose keys are in the slots keys of now.
-func (r *results) add(t *statestore.Table, slots []statestore.Slot, now *statestore.Table, keys []statestore.Slot, accs []aggfunc.Accumulator) error {
-	var first, column int
-	fail := func(row int, cause error) {
-		r.causes[first+row] = fmt.Errorf("%s: %w", r.batch.Schema.Columns[column].Name, cause)
-	}
-	for len(slots) > 0 {
-		n := min(len(slots), statestore.PrefetchRows)
-		first, r.causes = len(r.causes), append(r.causes, make([]error, n)...)
-		now.Prefetch(keys[:n])
-		for _, s := range keys[:n] {
-			r.key = now.Key(r.key[:0], s)
-			if err := columnar.DecodeKey(r.key, r.cols[:r.keys]); err != nil {
-				return fmt.Errorf("aggregate: the key %x: %w", r.key, err)
-			}
-		}
-		for i, acc := range accs {
-			column = r.keys + i
-			acc.Emit(t, slots[:n], r.cols[column], fail)
-		}
-		slots, keys = slots[n:], keys[n:]
-	}
-	return nil
-}
-
-// encode sets r.batch and r.text.
-func (r *results) encode() {
-	r.batch.Cols, r.batch.Rows = r.batch.Cols[:0], len(r.causes)
-	for _, c := range r.cols {
-		r.batch.Cols = append(r.batch.Cols, c.Array())
-	}
-	r.text.Of(&r.batch, r.computed)
-}
-
-// next returns the row of the group whose key is in the given slot, -1 if it has none. The rows of keys
-// begin at first. Groups must be requested in that order, and at counts those that were.
-func (r *results) next(keys []statestore.Slot, first int, at *int, key statestore.Slot) int32 {
-	if *at == len(keys) || keys[*at] != key {
-		return -1
-	}
-	row := first + *at
-	*at++
-	if r.causes[row] != nil {
-		return -1
-	}
-	return int32(row)
-}
-
-// pick begins a row of changes, whose values flush adds; -1 is none.
-func (r *results) pick(changes *table.Changes, row int32, retract bool) {
-	if row >= 0 {
-		changes.Begin(retract)
-		r.picked = append(r.picked, row)
-	}
-}
-
-// flush emits the picked rows.
-func (r *results) flush(changes *table.Changes, out operators.Output) error {
-	for i, col := range changes.Cols {
-		col.Take(r.cols[i], r.picked)
-	}
-	return changes.Flush(out)
+// ListKeys implements operators.KeyReader.
+func (t *totals) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+	return verb.LeastKeys(partition, from, limit, t.state.rows)
 }

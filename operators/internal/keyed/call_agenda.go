@@ -17,7 +17,7 @@ type agenda struct {
 	batches []columnar.Batch // by input
 	input   int              // of all rows, unless
 	inputs  []int64          // they differ
-	refused []bool           // by item, or nil; see fullkeys.go
+	refused []bool           // by item, or nil; see call_size_limit.go
 }
 
 func (a *agenda) entry(item int) entry { return entryAt(a.table, a.slots[item]) }

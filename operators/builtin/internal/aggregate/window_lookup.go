@@ -12,16 +12,6 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// ReadKey implements operators.KeyReader.
-func (t *totals) ReadKey(partition int32, key []byte, out operators.Output) error {
-	return t.scan(table.OneKey(partition, key), out)
-}
-
-// ListKeys implements operators.KeyReader.
-func (t *totals) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
-	return verb.LeastKeys(partition, from, limit, t.state.rows)
-}
-
 // ListKeys implements operators.KeyReader.
 func (a *aggregate) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
 	return verb.LeastKeys(partition, from, limit, a.groupTables()...)

@@ -20,7 +20,7 @@ import (
 //
 //	words     each as a zigzag varint
 //	blobs     each as a uvarint, 0 if it is absent or else its length plus one, and its bytes
-//	elements  of its distinct counts, up to the end; see partialelements.go
+//	elements  of its distinct counts, up to the end; see combine_elements.go
 const partialsVersion = 1
 
 var errPartial = errors.New("aggregate: a partial result is malformed")
