@@ -24,7 +24,7 @@ func (o *operator) callRow(item int) error {
 		at = a.times[item]
 	}
 	isNew := o.isEmpty(e)
-	if failure := o.try(e, at, input, row); o.discard(failure) {
+	if failure := o.callHandler(e, at, input, row); o.discardIfFailed(failure) {
 		if o.run.open {
 			return nil
 		}
@@ -35,13 +35,13 @@ func (o *operator) callRow(item int) error {
 		e.setLast(at)
 	}
 	e.words[repeatsWord] = 0
-	return o.accept(e, b.Traces.At(row))
+	return o.applyCall(e, b.Traces.At(row))
 }
 
 // callTimer fires a key's timer. endless is set if neither a row, the watermark nor expiry will stop the key's timers.
 func (o *operator) callTimer(e entry, endless bool) error {
 	at, repeats := e.timer(), e.words[repeatsWord]+1
-	failure := o.try(e, at, 0, noRow)
+	failure := o.callHandler(e, at, 0, noRow)
 	e.setTimer(Never)
 	switch next := o.call.Timer; {
 	case failure != nil:
@@ -52,18 +52,18 @@ func (o *operator) callTimer(e entry, endless bool) error {
 	case repeats > maxRepeats:
 		failure = errNoEnd
 	}
-	if o.discard(failure) {
+	if o.discardIfFailed(failure) {
 		if o.run.open {
 			return nil
 		}
 		return o.results.failTimer(e, at, failure, o.out)
 	}
 	e.words[repeatsWord] = repeats
-	return o.accept(e, nil)
+	return o.applyCall(e, nil)
 }
 
-// discard drops the results of a call if that has failed, and reports whether it has.
-func (o *operator) discard(failure error) bool {
+// discardIfFailed drops the results of a call if that has failed, and reports whether it has.
+func (o *operator) discardIfFailed(failure error) bool {
 	o.run.failed = failure != nil
 	if o.run.failed {
 		o.handler.Truncate(len(o.results.times))
@@ -71,12 +71,12 @@ func (o *operator) discard(failure error) bool {
 	return o.run.failed
 }
 
-// try runs the handler on a copy of an entry, and leaves the outcome in o.call.
-func (o *operator) try(e entry, at int64, input int, row int32) (failure error) {
+// callHandler runs the handler on a copy of an entry, and leaves the outcome in o.call.
+func (o *operator) callHandler(e entry, at int64, input int, row int32) (failure error) {
 	if o.config.Custom {
 		o.calls.Count()
 	}
-	defer o.rescue(&failure)
+	defer o.recoverPanic(&failure)
 	c := &o.call
 	*c = Call{Time: at, Timer: e.timer()}
 	decoded := false
@@ -100,8 +100,8 @@ func (o *operator) try(e entry, at int64, input int, row int32) (failure error) 
 	return checkSize(c.State)
 }
 
-// rescue turns a panic into a failure. The first one is also logged, since error rows may be dropped.
-func (o *operator) rescue(failure *error) {
+// recoverPanic turns a panic into a failure. The first one is also logged, since error rows may be dropped.
+func (o *operator) recoverPanic(failure *error) {
 	cause := recover()
 	if cause == nil {
 		return
@@ -113,8 +113,8 @@ func (o *operator) rescue(failure *error) {
 	}
 }
 
-// accept makes the outcome of a call take effect.
-func (o *operator) accept(e entry, trace []byte) error {
+// applyCall makes the outcome of a call take effect.
+func (o *operator) applyCall(e entry, trace []byte) error {
 	c := &o.call
 	// A timer in the past fires at the call's time. But one that waits for a backlog must not be put off by each row.
 	e.setTimer(max(c.Timer, min(c.Time, e.timer())))

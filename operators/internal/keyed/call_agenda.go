@@ -38,8 +38,8 @@ func (a *agenda) inputOf(item int) int {
 
 func (a *agenda) isRefused(item int) bool { return a.refused != nil && a.refused[item] }
 
-// work carries out an agenda, and returns how many of its items the step has had room for.
-func (o *operator) work(a agenda) (done int, err error) {
+// runAgenda carries out an agenda, and returns how many of its items the step has had room for.
+func (o *operator) runAgenda(a agenda) (done int, err error) {
 	a.table = o.entries.At(0)
 	o.agenda = a
 	if done, err = o.makeCalls(); err != nil {

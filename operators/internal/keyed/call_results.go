@@ -15,8 +15,8 @@ type results struct {
 	keys   []*columnar.Buffer
 	times  []int64
 	traces columnar.Traces
-	// undated is set if the times are not event times.
-	undated bool
+	// noEventTime is set if the times are not event times.
+	noEventTime bool
 
 	key   []byte
 	batch columnar.Batch
@@ -40,7 +40,7 @@ func (r *results) flush(h Handler, out operators.Output) error {
 		return nil
 	}
 	r.batch = columnar.Batch{Schema: r.schema, Cols: r.batch.Cols[:0], Rows: len(r.times), EventTime: r.times, Traces: r.traces.OrNil()}
-	if r.undated {
+	if r.noEventTime {
 		r.batch.EventTime = nil
 	}
 	for _, c := range r.keys {

@@ -46,7 +46,7 @@ func (o *operator) refuseIfFull(failed int, failure error) error {
 			items = append(items, i)
 		}
 	}
-	items, err := o.exceeding(items)
+	items, err := o.exceedingPrefix(items)
 	if err != nil {
 		return err
 	}
@@ -60,8 +60,8 @@ func (o *operator) refuseIfFull(failed int, failure error) error {
 	return nil
 }
 
-// exceeding returns the items before one whose row makes room, or fails otherwise. Usually that is all of them.
-func (o *operator) exceeding(items []int) ([]int, error) {
+// exceedingPrefix returns the items before one whose row makes room, or fails otherwise. Usually that is all of them.
+func (o *operator) exceedingPrefix(items []int) ([]int, error) {
 	least, most := 0, len(items)
 	for n := most; least < most; n = (least + most + 1) / 2 {
 		switch exceeds, err := o.wouldExceed(items[:n]); {

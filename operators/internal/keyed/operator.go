@@ -68,7 +68,7 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 		return errors.New("opened without state")
 	}
 	o.clock.committed = columnar.MinTime
-	o.results.undated = o.config.ByClock
+	o.results.noEventTime = o.config.ByClock
 	o.arrived = make([]columnar.Batch, len(o.config.Inputs))
 	if o.handler, err = o.config.New(ctx); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (o *operator) advance(t int64, out operators.Output) error {
 	o.ended = t == columnar.MaxTime
 	err := o.waiting.ReleaseWhile(t, o.deliver)
 	for err == nil && o.timerQueue.due(t) {
-		if err = o.wake(t); err == nil && o.timerQueue.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
+		if err = o.advanceDueKeys(t); err == nil && o.timerQueue.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
 			err = operators.ErrUnfinished
 		}
 	}
@@ -138,7 +138,7 @@ func (o *operator) advance(t int64, out operators.Output) error {
 func (o *operator) FlushEpoch(out operators.Output) (unfinished error) {
 	defer clear(o.overflows)
 	if o.config.ByClock {
-		unfinished = o.followClock(out)
+		unfinished = o.advanceByClock(out)
 	}
 	if unfinished != nil && !errors.Is(unfinished, operators.ErrUnfinished) {
 		return unfinished
@@ -163,7 +163,7 @@ func (o *operator) deliver(b *columnar.Batch) (n int, err error) {
 			return 0, err
 		}
 	}
-	return o.work(agenda{slots: o.slots, times: b.EventTime, rows: rows, batches: views, inputs: inputs})
+	return o.runAgenda(agenda{slots: o.slots, times: b.EventTime, rows: rows, batches: views, inputs: inputs})
 }
 
 // upsert sets o.slots to the entries of some rows.
@@ -172,8 +172,8 @@ func (o *operator) upsert(b *columnar.Batch, rows []int32) error {
 	return o.entries.At(0).Upsert((*statestore.Keys)(b.Keys), rows, o.slots)
 }
 
-// wake advances a page of the keys that the timer queue lists up to t.
-func (o *operator) wake(t int64) error {
+// advanceDueKeys advances a page of the keys that the timer queue lists up to t.
+func (o *operator) advanceDueKeys(t int64) error {
 	found, err := o.timerQueue.next(t)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (o *operator) wake(t int64) error {
 			o.slots = append(o.slots, slot)
 		}
 	}
-	done, err := o.work(agenda{slots: o.slots, until: t})
+	done, err := o.runAgenda(agenda{slots: o.slots, until: t})
 	for item := 0; o.ended && item < done; item++ {
 		o.countLostTimer(o.agenda.entry(item))
 	}

@@ -161,7 +161,7 @@ func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.
 	for _, slot := range o.slots {
 		e := entryAt(table, slot)
 		if state, failure := o.tryMigrate(e); failure != nil {
-			o.noteFailedMigration(failure)
+			o.countFailedMigration(failure)
 		} else if err := e.setState(state, o.formats.present); err != nil {
 			return err
 		}
@@ -171,12 +171,12 @@ func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.
 }
 
 func (o *operator) tryMigrate(e entry) (state []byte, failure error) {
-	defer o.rescue(&failure)
+	defer o.recoverPanic(&failure)
 	state, failure = o.formats.stateOf(e)
 	return state, cmp.Or(failure, checkSize(state))
 }
 
-func (o *operator) noteFailedMigration(cause error) {
+func (o *operator) countFailedMigration(cause error) {
 	if o.formats.progress.Failed == 0 {
 		o.ctx.Log().Warn("the migration fails for some keys, whose rows are error rows until it is corrected", "err", cause)
 	}

@@ -53,14 +53,14 @@ func (o *operator) processAtOnce(input int, b *columnar.Batch, out operators.Out
 	if err := o.handler.Begin(input, b); err != nil {
 		return err
 	}
-	if _, err := o.work(agenda{slots: o.slots, until: columnar.MinTime, rows: o.selected, batches: o.arrived, input: input}); err != nil {
+	if _, err := o.runAgenda(agenda{slots: o.slots, until: columnar.MinTime, rows: o.selected, batches: o.arrived, input: input}); err != nil {
 		return err
 	}
 	return o.results.flush(o.handler, out)
 }
 
-// followClock fires the timers that the clock has passed.
-func (o *operator) followClock(out operators.Output) error {
+// advanceByClock fires the timers that the clock has passed.
+func (o *operator) advanceByClock(out operators.Output) error {
 	if err := o.drain(out); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func (h listings) due(t int64) bool { return len(h) > 0 && h[0].at <= t }
 
 func (h *listings) push(l listing) {
 	*h = append(*h, l)
-	h.rise(len(*h)-1, l)
+	h.siftUp(len(*h)-1, l)
 }
 
 // pop moves the gap at the top down to a leaf, and fills it with the last listing, which is seldom early.
@@ -29,13 +29,13 @@ func (h *listings) pop() listing {
 		}
 		s[gap], gap = s[child], child
 	}
-	s.rise(gap, s[n])
+	s.siftUp(gap, s[n])
 	*h = s[:n]
 	return first
 }
 
-// rise puts l into the gap at i, or as far above it as it belongs.
-func (h listings) rise(i int, l listing) {
+// siftUp puts l into the gap at i, or as far above it as it belongs.
+func (h listings) siftUp(i int, l listing) {
 	for i > 0 && h[(i-1)/2].at > l.at {
 		h[i], i = h[(i-1)/2], (i-1)/2
 	}

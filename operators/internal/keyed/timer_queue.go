@@ -106,7 +106,7 @@ func (a *timerQueue) seek(from []byte) error {
 // flush ends an epoch: it removes the entries that are empty, and moves the items of those that have changed.
 func (a *timerQueue) flush() error {
 	table := a.entries.At(0)
-	a.forgetRecent(table)
+	a.clearHeap(table)
 	was, changed := table.Changed(a.changed[:0])
 	a.changed, a.slots = changed, a.slots[:0]
 	a.added.Reset()
@@ -146,8 +146,8 @@ func (a *timerQueue) move(e entry, from int64) {
 	}
 }
 
-// forgetRecent empties the heap, and makes its listings unread items.
-func (a *timerQueue) forgetRecent(table *statestore.Table) {
+// clearHeap empties the heap, and makes its listings unread items.
+func (a *timerQueue) clearHeap(table *statestore.Table) {
 	for _, l := range a.recent {
 		if a.itemDue(l.at - 1) {
 			continue

@@ -162,7 +162,7 @@ func (c *computation) finish(r *verb.Reader, by verb.Key, plan *operators.Plan) 
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	if plan, err := c.withOuter(r, by.Attach(plan)); err != nil || plan.After == nil {
+	if plan, err := c.withEntryStage(r, by.Attach(plan)); err != nil || plan.After == nil {
 		return plan, err
 	}
 	group := by.Columns
@@ -212,7 +212,7 @@ func resultSchema(compute spec.Value, by []columnar.Column, w window.Assigner, f
 
 // layoutText describes the calls, and the time zone that they depend on, for a state layout.
 func (c *computation) layoutText() string {
-	layout := strings.Join(c.notes, ", ")
+	layout := strings.Join(c.descriptions, ", ")
 	for _, p := range c.programs {
 		if p.Zone() != "" {
 			return layout + " in " + p.Zone()

@@ -41,7 +41,7 @@ func (c *computation) combining(by []columnar.Column, newFiller func() (operator
 
 // needsRows reports whether a call cannot take partials. Only the distinct counts of a stream take elements.
 func (c *computation) needsRows(k call) bool {
-	return k.plan.KeepsValues || k.plan.InOrder || k.plan.Elements && (k.counted == "" || c.multisets)
+	return k.plan.KeepsValues || k.plan.InOrder || k.plan.Elements && (k.distinctArg == "" || c.multisets)
 }
 
 // combiner runs the operator's own Process on scratch state, so rows are accumulated by the same code on

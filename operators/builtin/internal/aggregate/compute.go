@@ -35,7 +35,7 @@ type computation struct {
 	editable
 	input    *columnar.Schema
 	columns  []columnar.Column // by call
-	outer    []*entry          // nil if each entry is one call
+	entries  []*entry          // nil if each entry is one call
 	programs []*expr.Program   // distinct argument expressions
 	// explained has a note per program.
 	explained  []operators.Note
@@ -46,7 +46,7 @@ type computation struct {
 	multisets  bool            // elements have row counts; see aggfunc.Multiset
 	exact      bool            // percentiles are; see question.ExactPercentiles
 	windowless bool            // it belongs to totals
-	sorted     bool            // it belongs to over
+	forOver    bool            // it belongs to over
 	// sharedSets is how many of the tables of elements, the last ones, belong to several calls; see shareSets.
 	sharedSets int
 	// reserved is the number of leading words of a group that belong to no call.
@@ -55,15 +55,15 @@ type computation struct {
 	maxElements int
 	mayFail     bool
 	// positions is set if a call breaks ties by source position.
-	positions bool
-	notes     []string // what each column is, for the state's layout
-	warnings  spec.Errors
-	emptyRow  bool     // there is a result for no input; see totals_empty_row.go
-	guarded   []string // the arguments of the last call that are null where they fail; see compute_try.go
-	combined  bool     // the entry that is being planned has different calls; see edit_late_calls.go
-	late      operator.LateCalls
-	flags     []string // the columns that waiting rows have for the late calls; see edit_late_calls.go
-	masks     []uint32 // the words of the masked calls
+	positions          bool
+	descriptions       []string // what each column is, for the state's layout
+	warnings           spec.Errors
+	emptyRow           bool     // there is a result for no input; see totals_empty_row.go
+	triedArguments     []string // the arguments of the last call that are null where they fail; see compute_try.go
+	entryCombinesCalls bool     // the entry that is being planned has different calls; see edit_late_calls.go
+	late               operator.LateCalls
+	flags              []string // the columns that waiting rows have for the late calls; see edit_late_calls.go
+	masks              []uint32 // the words of the masked calls
 	// definitions has a text for each entry; see operator.Definer.
 	definitions map[string]string
 	// validating is set once a call has failed on a row; see validators.
@@ -85,8 +85,8 @@ type call struct {
 	arg, by  int   // the first two of them; -1 for none
 	position positionalArgs
 	distance int // of previous and next, in rows
-	// counted is the argument of a count_distinct with its type, as in the state's layout; else empty.
-	counted string
+	// distinctArg is the argument of a count_distinct with its type, as in the state's layout; else empty.
+	distinctArg string
 	// conditional is set if the call has a `where`.
 	conditional bool
 	// shared is set if an earlier call maintains this call's state.
@@ -172,7 +172,7 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
 	f, _ := function(parsed.Name)
 	switch {
-	case isNeighbor(f) && !c.sorted:
+	case isNeighbor(f) && !c.forOver:
 		return c.addNeighbor(f, e, parsed, schema)
 	case isPositional(f):
 		return c.addPositional(f, e, parsed, schema)
@@ -217,14 +217,14 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 	k, result := newCall(f, e.Value.At(parsed.From), plan, args), plan.Result
 	k.tried, k.conditional = parsed.Tried && plan.MayFail, parsed.Where.Text != ""
 	if f == aggfunc.CountDistinct {
-		k.counted = verb.Unspaced(args[0].Text) + ": " + c.programs[k.arg].Type().Values()
+		k.distinctArg = verb.Unspaced(args[0].Text) + ": " + c.programs[k.arg].Type().Values()
 	}
 	k.skipsRows, result.Nullable = result.Nullable, result.Nullable || k.tried
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
 	c.mayFail = c.mayFail || plan.MayFail
 	c.positions = c.positions || plan.Positions
-	c.notes = append(c.notes, describe(f.Name, parsed, args)+plan.Layout)
-	if shown := !countsFailures(f, parsed.Where.Text); c.applyRule(shown) && shown {
+	c.descriptions = append(c.descriptions, describe(f.Name, parsed, args)+plan.Layout)
+	if shown := !countsFailures(f, parsed.Where.Text); c.applyLateRule(shown) && shown {
 		c.columns[len(c.columns)-1].Type.Nullable = true
 	}
 	return nil
@@ -267,7 +267,7 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 			}
 			args[i].Type.Nullable = true
 		}
-		guarded, err := c.tried(p, parsed, v, schema)
+		guarded, err := c.nullOnFailure(p, parsed, v, schema)
 		if err != nil {
 			return args, err
 		}
@@ -277,7 +277,7 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 	if len(parsed.Args) == 0 && parsed.Where.Text != "" {
 		p, err := verb.Compile(v, fmt.Sprintf("(%s) ? true : nil", parsed.Where.Text), 0, schema, columnar.Invalid)
 		if err == nil {
-			p, err = c.tried(p, parsed, v, schema)
+			p, err = c.nullOnFailure(p, parsed, v, schema)
 		}
 		if err != nil {
 			return args, err
@@ -363,8 +363,8 @@ func (c *computation) sharedWith(i int) int {
 	})
 }
 
-// takesTableForm reports whether a function runs as its Plan.OverTable.
-func (c *computation) takesTableForm(f *aggfunc.Plan) bool {
+// usesTableForm reports whether a function runs as its Plan.OverTable.
+func (c *computation) usesTableForm(f *aggfunc.Plan) bool {
 	return f.OverTable != nil && (c.multisets || c.windowless && f.OverTable.SuitsStreams)
 }
 
@@ -373,9 +373,9 @@ func (c *computation) withoutWindow(ofTable, final bool) {
 	c.windowless, c.multisets = true, ofTable
 	c.validating.Store(ofTable) // a retraction must fail if its row did, also in an earlier run
 	for i := range c.calls {
-		if f := c.calls[i].plan; c.takesTableForm(f) {
+		if f := c.calls[i].plan; c.usesTableForm(f) {
 			c.calls[i].plan = f.OverTable
-			c.notes[i] += ofTableSuffix
+			c.descriptions[i] += ofTableSuffix
 		}
 		if f := c.calls[i].plan; final && f.Final != nil {
 			c.calls[i].plan = f.Final

@@ -15,7 +15,7 @@ func (c *computation) accumulators() []aggfunc.Accumulator {
 	for i, call := range c.calls {
 		accs[i] = call.plan.New(call.location)
 		if call.tried {
-			accs[i] = tolerant{accs[i]}
+			accs[i] = nullOnError{accs[i]}
 		}
 	}
 	return accs

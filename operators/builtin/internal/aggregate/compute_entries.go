@@ -51,7 +51,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		}
 		return
 	}
-	c.outer = entries
+	c.entries = entries
 	identities := map[*expr.Call]string{}
 	for _, e := range entries {
 		for _, call := range e.calls {
@@ -65,19 +65,19 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		r.Add(e.err)
 		// Sorted, so that an expression can be rearranged without a change to the state's layout.
 		slices.SortStableFunc(e.calls, func(a, b *expr.Call) int { return strings.Compare(identities[a], identities[b]) })
-		c.combined = slices.ContainsFunc(e.calls, func(call *expr.Call) bool { return identities[call] != identities[e.calls[0]] })
+		c.entryCombinesCalls = slices.ContainsFunc(e.calls, func(call *expr.Call) bool { return identities[call] != identities[e.calls[0]] })
 		for _, call := range e.calls {
 			id := identities[call]
-			if combined, is := accepted[id]; is && combined != c.combined {
+			if combined, is := accepted[id]; is && combined != c.entryCombinesCalls {
 				id += " again"
 			}
 			if columns[id] == "" {
-				columns[id], c.guarded = freeName(id, r.Schema), nil
+				columns[id], c.triedArguments = freeName(id, r.Schema), nil
 				r.Add(c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema))
 				if n := len(c.calls); n > 0 && c.late[c.calls[n-1].id] == operator.Accepted {
-					accepted[id] = c.combined
+					accepted[id] = c.entryCombinesCalls
 				}
-				failures[id] = c.countFailures(r, e, c.guarded)
+				failures[id] = c.countFailures(r, e, c.triedArguments)
 			}
 			e.results[call], call.NullIf = columns[id], slices.Clone(failures[id])
 		}
@@ -139,7 +139,7 @@ func aggregateCalls(v spec.Value, schema *columnar.Schema) ([]*expr.Call, error)
 			if !alsoScalar(call) || len(call.Args) == 1 && !mayBeList(call.Args[0], v, schema) {
 				return nil, nestedError(calls[n-1], call, v)
 			}
-		case !alsoScalar(call) || !takesMore(call, v, schema) && !takesCollected(call, all[i+1:]):
+		case !alsoScalar(call) || !hasScalarArity(call, v, schema) && !wrapsCollect(call, all[i+1:]):
 			calls = append(calls, call)
 		}
 	}
@@ -159,9 +159,9 @@ func alsoScalar(call *expr.Call) bool {
 	return len(call.Args) > 0 && call.Where.Text == "" && isScalar(call.Name)
 }
 
-// takesMore reports whether a call has more arguments than the aggregate function, and the function of
+// hasScalarArity reports whether a call has more arguments than the aggregate function, and the function of
 // expressions may take them.
-func takesMore(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
+func hasScalarArity(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
 	fails := func(text string) bool {
 		_, err := expr.Compile(text, schema, verb.Options(v))
 		return err != nil
@@ -170,8 +170,8 @@ func takesMore(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
 	return len(call.Args) > f.MaxArgs() && (!fails(textOf(call, v)) || slices.ContainsFunc(call.Args, func(a expr.Arg) bool { return fails(a.Text) }))
 }
 
-// takesCollected reports whether a call's arguments contain one of the later calls that collects a list.
-func takesCollected(call *expr.Call, later []*expr.Call) bool {
+// wrapsCollect reports whether a call's arguments contain one of the later calls that collects a list.
+func wrapsCollect(call *expr.Call, later []*expr.Call) bool {
 	return slices.ContainsFunc(later, func(c *expr.Call) bool { return c.From < call.To && strings.HasPrefix(c.Name, "collect") })
 }
 
@@ -191,17 +191,17 @@ func nestedError(outer, inner *expr.Call, v spec.Value) error {
 	return e
 }
 
-// withOuter gives an aggregate's plan the stage that computes the entries, if it needs one.
-func (c *computation) withOuter(r *verb.Reader, plan *operators.Plan) (*operators.Plan, error) {
-	if c.outer == nil {
+// withEntryStage gives an aggregate's plan the stage that computes the entries, if it needs one.
+func (c *computation) withEntryStage(r *verb.Reader, plan *operators.Plan) (*operators.Plan, error) {
+	if c.entries == nil {
 		return plan, nil
 	}
 	var computed []verb.OutColumn
 	var notes []operators.Note
-	for _, e := range c.outer {
+	for _, e := range c.entries {
 		p, err := expr.CompileAround(e.Value.Text, e.results, plan.Output, verb.ObjectOptions(e.Value))
 		if err != nil {
-			r.Add(verb.WithPosition(e.Value, 0, explainOuter(err, e.Value.Text, r.Schema)))
+			r.Add(verb.WithPosition(e.Value, 0, explainEntryError(err, e.Value.Text, r.Schema)))
 			continue
 		}
 		computed, notes = append(computed, verb.ComputedAll(p, plan.Output, e.Key)...), append(notes, verb.Note(e.Key, p))
@@ -219,8 +219,8 @@ func (c *computation) withOuter(r *verb.Reader, plan *operators.Plan) (*operator
 	return plan, err
 }
 
-// explainOuter improves an error in the expression around aggregate calls.
-func explainOuter(err error, text string, input *columnar.Schema) error {
+// explainEntryError improves an error in the expression around aggregate calls.
+func explainEntryError(err error, text string, input *columnar.Schema) error {
 	e, ok := errors.AsType[*expr.Error](err)
 	if !ok {
 		return err

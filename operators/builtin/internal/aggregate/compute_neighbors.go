@@ -67,7 +67,7 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 		}
 		counts, err := verb.Compile(v, fmt.Sprintf("(%s) ? true : nil", where.Text), 0, schema, columnar.Invalid)
 		if err == nil {
-			counts, err = c.tried(counts, parsed, v, schema)
+			counts, err = c.nullOnFailure(counts, parsed, v, schema)
 		}
 		if err != nil {
 			return err
@@ -77,17 +77,17 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 		}
 		k.by, note = c.program(counts, shown("", parsed)), note+" where "+verb.Unspaced(where.Text)
 	}
-	if p, err = c.tried(p, parsed, v, schema); err != nil {
+	if p, err = c.nullOnFailure(p, parsed, v, schema); err != nil {
 		return err
 	}
-	c.guarded = nil // the result is that of one row, whatever happens to the others
+	c.triedArguments = nil // the result is that of one row, whatever happens to the others
 	k.arg, k.plan = c.program(p, shown(arg.Text, parsed)), aggfunc.PlanPrevious(result, k.distance, k.by >= 0)
 	if f == nextFunction {
-		k.plan = &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return lookedAhead{} }}
+		k.plan = &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return nullAccumulator{} }}
 	}
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
-	c.notes, c.mayFail = append(c.notes, note), true
-	c.applyRule(false)
+	c.descriptions, c.mayFail = append(c.descriptions, note), true
+	c.applyLateRule(false)
 	return nil
 }
 
@@ -145,13 +145,13 @@ func (c *computation) count(f *aggfunc.Function) (n int) {
 	return n
 }
 
-// lookedAhead is the accumulator of next. It emits nulls, which the results of a lookahead replace.
-type lookedAhead struct{}
+// nullAccumulator is the accumulator of next. It emits nulls, which the results of a lookahead replace.
+type nullAccumulator struct{}
 
-func (lookedAhead) Add(*aggfunc.Input, arrow.Array) error { return nil }
-func (lookedAhead) Merge(*aggfunc.Merge) error            { return nil }
+func (nullAccumulator) Add(*aggfunc.Input, arrow.Array) error { return nil }
+func (nullAccumulator) Merge(*aggfunc.Merge) error            { return nil }
 
-func (lookedAhead) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (nullAccumulator) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for range slots {
 		out.AppendNull()
 	}

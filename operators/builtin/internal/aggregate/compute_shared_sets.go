@@ -16,17 +16,17 @@ func (c *computation) shareSets() {
 	c.sharesSets = true
 	for i := range c.calls {
 		first := &c.calls[i]
-		if first.counted == "" || first.shared || c.elements >= maxExpiringElements {
+		if first.distinctArg == "" || first.shared || c.elements >= maxExpiringElements {
 			continue
 		}
-		same := slices.DeleteFunc(slices.Clone(c.calls), func(k call) bool { return k.counted != first.counted })
+		same := slices.DeleteFunc(slices.Clone(c.calls), func(k call) bool { return k.distinctArg != first.distinctArg })
 		if len(same) < 2 || !slices.ContainsFunc(same, func(k call) bool { return !k.conditional }) {
 			continue
 		}
 		locations := []aggfunc.Location{first.location}
 		first.set, first.bit = c.elements, 1
 		for j := i + 1; j < len(c.calls); j++ {
-			if k := &c.calls[j]; k.counted == first.counted {
+			if k := &c.calls[j]; k.distinctArg == first.distinctArg {
 				k.shared = true
 				k.set, k.bit = c.elements, 1<<len(locations)
 				locations = append(locations, k.location)

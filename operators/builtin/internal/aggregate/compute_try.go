@@ -30,8 +30,8 @@ func markUntried(entries []*entry, identities map[*expr.Call]string) {
 	}
 }
 
-// tried returns the program of a call's argument, made null where it fails if the call stands inside try.
-func (c *computation) tried(p *expr.Program, parsed *expr.Call, v spec.Value, schema *columnar.Schema) (*expr.Program, error) {
+// nullOnFailure returns the program of a call's argument, made null where it fails if the call stands inside try.
+func (c *computation) nullOnFailure(p *expr.Program, parsed *expr.Call, v spec.Value, schema *columnar.Schema) (*expr.Program, error) {
 	if !parsed.Tried || !p.MayFail() || v.UntriedArguments {
 		return p, nil
 	}
@@ -39,7 +39,7 @@ func (c *computation) tried(p *expr.Program, parsed *expr.Call, v spec.Value, sc
 	if err != nil {
 		return nil, verb.WithPosition(v, 0, err)
 	}
-	c.guarded = append(c.guarded, p.Text())
+	c.triedArguments = append(c.triedArguments, p.Text())
 	return guarded, nil
 }
 
@@ -63,15 +63,15 @@ func countsFailures(f *aggfunc.Function, where string) bool {
 	return f == aggfunc.Count && strings.HasPrefix(where, "try((") && strings.HasSuffix(where, ") == nil) == nil")
 }
 
-// tolerant emits null for a result that fails.
-type tolerant struct{ aggfunc.Accumulator }
+// nullOnError emits null for a result that fails.
+type nullOnError struct{ aggfunc.Accumulator }
 
-func (t tolerant) Emit(groups *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (t nullOnError) Emit(groups *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	t.Accumulator.Emit(groups, slots, out, func(int, error) {})
 }
 
 // Finalize implements aggfunc.Finalizer.
-func (t tolerant) Finalize(g *aggfunc.Groups) error {
+func (t nullOnError) Finalize(g *aggfunc.Groups) error {
 	if f, ok := t.Accumulator.(aggfunc.Finalizer); ok {
 		return f.Finalize(g)
 	}

@@ -35,7 +35,7 @@ func (t *trailing) ByColumn() operator.CallState { return t.compute }
 
 // Calls implements operator.CallState.
 func (c *computation) Calls() (calls []operator.Call) {
-	for i := range c.notes {
+	for i := range c.descriptions {
 		k := &c.calls[i]
 		if k.isProbe() { // they come last
 			break
@@ -47,10 +47,10 @@ func (c *computation) Calls() (calls []operator.Call) {
 
 // entriesOf returns the names of the entries that show the result in a column.
 func (c *computation) entriesOf(column string) (names []string) {
-	if c.outer == nil {
+	if c.entries == nil {
 		return []string{column}
 	}
-	for _, e := range c.outer {
+	for _, e := range c.entries {
 		if slices.Contains(slices.Collect(maps.Values(e.results)), column) {
 			names = append(names, e.Key)
 		}
@@ -81,7 +81,7 @@ func (c *computation) meansSameIn(zone *time.Location, k *call) bool {
 
 // edit pairs the calls of a stored layout with those of the present one.
 type edit struct {
-	was *formerCalls
+	was *storedComputation
 	now *computation
 	// from has, for each of now's calls that has a description, the stored call with its state, or nil if it is added.
 	from []*call
@@ -97,7 +97,7 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 	if c.zoneless && c.reserved > 0 && was.count(nextFunction) == len(was.calls) && c.count(nextFunction) < len(c.calls) {
 		return nil
 	}
-	e := &edit{was: was, now: c, from: make([]*call, len(c.notes))}
+	e := &edit{was: was, now: c, from: make([]*call, len(c.descriptions))}
 	for i := range e.from {
 		k := &c.calls[i]
 		at := slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id && o.late == k.late })

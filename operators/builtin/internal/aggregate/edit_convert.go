@@ -48,14 +48,14 @@ const (
 	allRows
 )
 
-// judge returns the coverage of a stored group in a namespace. replayed may be missing.
-type judge func(ns int64, old, replayed group) coverage
+// coverageFunc returns the coverage of a stored group in a namespace. replayed may be missing.
+type coverageFunc func(ns int64, old, replayed group) coverage
 
-// families are the tables of one space in the three views. replay is nil without one.
-type families struct{ from, to, replay *statestore.Tables }
+// spaceTables are the tables of one space in the three views. replay is nil without one.
+type spaceTables struct{ from, to, replay *statestore.Tables }
 
 // open opens a space whose contents depend on the calls.
-func (v *converter) open(space uint8, was, now statestore.Layout) (f families, err error) {
+func (v *converter) open(space uint8, was, now statestore.Layout) (f spaceTables, err error) {
 	v.claimed[space] = true
 	if f.from, err = v.From.Paged(space, was); err != nil {
 		return f, err
@@ -95,7 +95,7 @@ func (v *converter) eachPage(family *statestore.Tables, fn func(ns int64, page *
 }
 
 // eachRow creates a row in f.to for each one in f.from, and lets fill set its value.
-func (v *converter) eachRow(f families, fill func(ns int64, to, old, replayed group) error) error {
+func (v *converter) eachRow(f spaceTables, fill func(ns int64, to, old, replayed group) error) error {
 	return v.eachPage(f.from, func(ns int64, page *statestore.Table, slots []statestore.Slot) error {
 		var replay *statestore.Table
 		if f.replay != nil {
@@ -120,17 +120,17 @@ func (v *converter) eachRow(f families, fill func(ns int64, to, old, replayed gr
 }
 
 // groups converts the groups in a space, and their elements in the following ones.
-func (v *converter) groups(space uint8, covered judge) error {
+func (v *converter) groups(space uint8, covered coverageFunc) error {
 	f, err := v.open(space, v.was.layout, v.now.layout)
 	if err != nil {
 		return err
 	}
 	adds := v.adds()
 	err = v.eachRow(f, func(ns int64, to, old, replayed group) error {
-		if err := v.keep(to, old); err != nil || !adds {
+		if err := v.copyKeptCalls(to, old); err != nil || !adds {
 			return err
 		}
-		return v.add(to, replayed, covered(ns, old, replayed))
+		return v.fillAddedCalls(to, replayed, covered(ns, old, replayed))
 	})
 	if err != nil {
 		return err
@@ -138,8 +138,8 @@ func (v *converter) groups(space uint8, covered judge) error {
 	return v.elements(space+elementSpace, f, covered)
 }
 
-// keep copies the leading words of a group, and the state of the calls that stay.
-func (v *converter) keep(to, old group) error {
+// copyKeptCalls copies the leading words of a group, and the state of the calls that stay.
+func (v *converter) copyKeptCalls(to, old group) error {
 	copy(to.words()[:v.now.reserved], old.words())
 	for i, from := range v.from {
 		k := &v.now.calls[i]
@@ -156,8 +156,8 @@ func (v *converter) keep(to, old group) error {
 	return nil
 }
 
-// add sets the state of the added calls.
-func (v *converter) add(to, replayed group, has coverage) error {
+// fillAddedCalls sets the state of the added calls.
+func (v *converter) fillAddedCalls(to, replayed group, has coverage) error {
 	if has != allRows {
 		v.lack = max(v.lack, operator.LacksUnreplayed)
 	}
@@ -194,9 +194,9 @@ func copyCall(to group, k *call, from group, of *call) error {
 	return nil
 }
 
-// rest copies the state in the spaces that nothing has claimed, and the values in the namespaces that keep accepts.
+// copyUnclaimed copies the state in the spaces that nothing has claimed, and the values in the namespaces that keep accepts.
 // Rows that wait in one of some spaces are older than the added calls.
-func (v *converter) rest(keep func(ns int64) bool, waiting ...uint8) error {
+func (v *converter) copyUnclaimed(keep func(ns int64) bool, waiting ...uint8) error {
 	return v.To.CopyFrom(v.From, func(space uint8, ns int64) bool {
 		if space >= statestore.OperatorSpaces {
 			return keep == nil || keep(ns)
@@ -208,8 +208,8 @@ func (v *converter) rest(keep func(ns int64) bool, waiting ...uint8) error {
 	}, v.Step)
 }
 
-// byCount is the judge of groups whose first word counts their rows.
-func (v *converter) byCount(_ int64, old, replayed group) coverage {
+// coverageByCount is the judge of groups whose first word counts their rows.
+func (v *converter) coverageByCount(_ int64, old, replayed group) coverage {
 	rows := uint64(0)
 	if replayed.table != nil {
 		rows = replayed.words()[0]
@@ -222,8 +222,8 @@ func (v *converter) byCount(_ int64, old, replayed group) coverage {
 
 // convertTotals converts the state of an aggregate without a window.
 func convertTotals(v *converter) error {
-	if err := v.groups(rowSpace, v.byCount); err != nil {
+	if err := v.groups(rowSpace, v.coverageByCount); err != nil {
 		return err
 	}
-	return v.rest(nil, table.WaitingSpaces()...)
+	return v.copyUnclaimed(nil, table.WaitingSpaces()...)
 }

@@ -65,7 +65,7 @@ func (v *converter) setMoves() (moves []setMove) {
 }
 
 // elements converts the tables of elements, which begin at a space, once their groups are converted.
-func (v *converter) elements(first uint8, groups families, covered judge) error {
+func (v *converter) elements(first uint8, groups spaceTables, covered coverageFunc) error {
 	for i := range max(v.was.elements, v.now.elements) {
 		v.claimed[int(first)+i] = true
 	}
@@ -127,8 +127,8 @@ func (v *converter) moveSet(m *setMove, from, to *statestore.Tables, hasWord boo
 
 // elementOwners finds the stored groups of the replay's elements.
 type elementOwners struct {
-	groups   families
-	covered  judge
+	groups   spaceTables
+	covered  coverageFunc
 	key      []columnar.Kind
 	sessions bool
 

@@ -18,7 +18,7 @@ func convertTrailing(v *converter, w window.Trailing) (err error) {
 	if w.Size > 0 {
 		err = v.history()
 	} else {
-		err = v.groups(runningSpace, v.byCount)
+		err = v.groups(runningSpace, v.coverageByCount)
 	}
 	if err == nil {
 		err = v.mailboxes()
@@ -26,7 +26,7 @@ func convertTrailing(v *converter, w window.Trailing) (err error) {
 	if err != nil {
 		return err
 	}
-	return v.rest(nil, waitingSpace, lookaheadSpace)
+	return v.copyUnclaimed(nil, waitingSpace, lookaheadSpace)
 }
 
 // history converts the stored rows of windows with a length. Nothing identifies such a row in the replay, so an added

@@ -17,17 +17,17 @@ func (a *aggregate) convert(v *converter) error {
 	if w.Steps != nil {
 		paneStart = func(label int64) int64 { return w.At(label - 1).Start }
 	}
-	covered := v.byStart(windowStart)
+	covered := v.coverageByStart(windowStart)
 	if w.Gap > 0 {
-		covered = withinSession
+		covered = sessionCoverage
 	}
 	err := v.groups(rowSpace, covered)
 	switch {
 	case err != nil:
 	case paned:
-		err = v.groups(paneSpace, v.byStart(paneStart))
+		err = v.groups(paneSpace, v.coverageByStart(paneStart))
 	case a.filled && v.was.elements < paneSpace:
-		err = v.carried(windowStart)
+		err = v.convertCarried(windowStart)
 	case w.Gap == 0:
 		v.claimed[paneSpace] = true // what a version with fill has left
 	}
@@ -35,7 +35,7 @@ func (a *aggregate) convert(v *converter) error {
 		return err
 	}
 	// Emitted rows have the old columns, and a paused count starts over.
-	if err := v.rest(func(ns int64) bool { return ns != countingSpace && (paned || ns != emittedSpace) }); err != nil || a.early == nil {
+	if err := v.copyUnclaimed(func(ns int64) bool { return ns != countingSpace && (paned || ns != emittedSpace) }); err != nil || a.early == nil {
 		return err
 	}
 	if err := a.Open(&operators.Context{State: v.To}); err != nil {
@@ -44,8 +44,8 @@ func (a *aggregate) convert(v *converter) error {
 	return cmp.Or(a.early.assumeEmitted(v), a.Close(), v.Step())
 }
 
-// byStart returns the judge of windows or panes, given when that with a label begins.
-func (v *converter) byStart(start func(label int64) int64) judge {
+// coverageByStart returns the judge of windows or panes, given when that with a label begins.
+func (v *converter) coverageByStart(start func(label int64) int64) coverageFunc {
 	last, begins := columnar.MinTime, columnar.MinTime
 	return func(label int64, _, replayed group) coverage {
 		if label != last {
@@ -58,18 +58,18 @@ func (v *converter) byStart(start func(label int64) int64) judge {
 	}
 }
 
-// withinSession is the judge of fragments. Where a session begins can depend on any earlier row, so none is known to be
+// sessionCoverage is the judge of fragments. Where a session begins can depend on any earlier row, so none is known to be
 // complete, and `longest` can have cut those of the replay elsewhere.
-func withinSession(_ int64, old, replayed group) coverage {
+func sessionCoverage(_ int64, old, replayed group) coverage {
 	if replayed.table != nil && replayed.words()[spanStart] > old.words()[spanStart] {
 		return foreignRows
 	}
 	return someRows
 }
 
-// carried converts the keys that fill has carried over. Their results are repeated without a mask, so a masked call
+// convertCarried converts the keys that fill has convertCarried over. Their results are repeated without a mask, so a masked call
 // gets none unless it is surely that of a complete window.
-func (v *converter) carried(start func(label int64) int64) error {
+func (v *converter) convertCarried(start func(label int64) int64) error {
 	f, err := v.open(paneSpace, v.was.carriedLayout(), v.now.carriedLayout())
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (v *converter) carried(start func(label int64) int64) error {
 		complete := found && start(int64(last)) >= v.Since
 		for i, from := range v.from {
 			k := &v.now.calls[i]
-			if from != nil && k.hides() && from.late == operator.Accepted { // its result may be partial
+			if from != nil && k.nullWhenMasked() && from.late == operator.Accepted { // its result may be partial
 				continue
 			}
 			if from != nil {
@@ -92,7 +92,7 @@ func (v *converter) carried(start func(label int64) int64) error {
 			}
 			if whole := complete && !k.skipsRows; !whole {
 				v.lack = max(v.lack, operator.LacksUnreplayed)
-				if !found || k.hides() {
+				if !found || k.nullWhenMasked() {
 					continue
 				}
 			}
@@ -127,7 +127,7 @@ func (e *earlySessions) assumeEmitted(v *converter) error {
 			return err
 		}
 		clear(e.done)
-		if err := e.chainAll(pane, own, discarded{}); err != nil {
+		if err := e.emitChains(pane, own, discarded{}); err != nil {
 			return err
 		}
 		return e.flush(discarded{})

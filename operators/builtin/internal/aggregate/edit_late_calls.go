@@ -32,19 +32,19 @@ func lateSuffix(rule operator.LateRule) string {
 	return " #" + string(rule)
 }
 
-// applyRule completes the last call, whose description is in c.notes. It reports whether the call is late.
-func (c *computation) applyRule(maskable bool) bool {
+// applyLateRule completes the last call, whose description is in c.notes. It reports whether the call is late.
+func (c *computation) applyLateRule(maskable bool) bool {
 	last := len(c.calls) - 1
 	k := &c.calls[last]
-	k.id, k.definition = identify(c.notes[last], k.plan)
+	k.id, k.definition = identify(c.descriptions[last], k.plan)
 	if k.late = c.late[k.id]; k.late == "" && !k.isProbe() {
 		return false
 	}
-	if c.combined || k.isProbe() {
+	if c.entryCombinesCalls || k.isProbe() {
 		k.late = operator.Masked
 	}
 	k.masked = maskable
-	c.notes[last] += lateSuffix(k.late)
+	c.descriptions[last] += lateSuffix(k.late)
 	name := "= has " + k.id
 	if k.flag = slices.Index(c.flags, name); k.flag < 0 {
 		k.flag, c.flags = len(c.flags), append(c.flags, name)
@@ -64,13 +64,13 @@ func (c *computation) readByOthers(program int, selected func(*call) bool) bool 
 
 // reads reports whether a program computes one of the call's own arguments.
 func (k *call) reads(program int) bool {
-	return k.arg == program || k.by == program || k.counted == "" && slices.Contains(k.args, program)
+	return k.arg == program || k.by == program || k.distinctArg == "" && slices.Contains(k.args, program)
 }
 
 func (k *call) isLate() bool { return k.late != "" }
 
-// hides reports whether the call is null for a group whose mask is set.
-func (k *call) hides() bool { return k.masked && k.late == operator.Masked }
+// nullWhenMasked reports whether the call is null for a group whose mask is set.
+func (k *call) nullWhenMasked() bool { return k.masked && k.late == operator.Masked }
 
 // lateColumns returns the columns of the input that only late calls need.
 func (c *computation) lateColumns(key []string) []string {
@@ -112,7 +112,7 @@ func (c *computation) mergeMasks(m *aggfunc.Merge) {
 func (c *computation) masking(accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	emitters := slices.Clone(accs)
 	for i, k := range c.calls {
-		if k.hides() {
+		if k.nullWhenMasked() {
 			emitters[i] = masked{accs[i], k.mask}
 		}
 	}

@@ -126,20 +126,20 @@ func identify(note string, plan *aggfunc.Plan) (id, definition string) {
 	return plan.Shared + "(" + args[0] + ")" + rest, definition
 }
 
-// formerCalls is the computation of a stored layout. It has locations, but no programs.
-type formerCalls struct {
+// storedComputation is the computation of a stored layout. It has locations, but no programs.
+type storedComputation struct {
 	computation
 	zone  *time.Location
 	texts []string // in place of the programs
 }
 
 // readStored returns the computation of a layout that differs from c's only in its calls, or else nil.
-func (c *computation) readStored(layout string) *formerCalls {
+func (c *computation) readStored(layout string) *storedComputation {
 	calls, ok := strings.CutPrefix(layout, c.header)
 	if !ok {
 		return nil
 	}
-	s := &formerCalls{computation: computation{key: c.key, reserved: c.reserved, multisets: c.multisets, windowless: c.windowless}, zone: time.UTC}
+	s := &storedComputation{computation: computation{key: c.key, reserved: c.reserved, multisets: c.multisets, windowless: c.windowless}, zone: time.UTC}
 	if m := zoneSuffix.FindStringSubmatch(calls); m != nil {
 		if zone, err := calendar.Zone(m[1]); err == nil {
 			s.zone, calls = zone, strings.TrimSuffix(calls, m[0])
@@ -158,7 +158,7 @@ func (c *computation) readStored(layout string) *formerCalls {
 }
 
 // addDescribed plans a stored call. It fails if this program cannot tell the size of its state.
-func (s *formerCalls) addDescribed(d description, note string) bool {
+func (s *storedComputation) addDescribed(d description, note string) bool {
 	f, known := function(d.name)
 	if !known || isPositional(f) && !isNeighbor(f) {
 		return false
@@ -181,7 +181,7 @@ func (s *formerCalls) addDescribed(d description, note string) bool {
 		args[0].Program = s.programOf("", d.where)
 	}
 	plan, err := planStored(f, args)
-	if err != nil || plan.Layout != d.keeping || d.ofTable != s.takesTableForm(plan) {
+	if err != nil || plan.Layout != d.keeping || d.ofTable != s.usesTableForm(plan) {
 		return false
 	}
 	k := call{function: f, plan: plan, arg: args[0].Program, by: args[1].Program, conditional: d.where != "", late: d.late}
@@ -191,14 +191,14 @@ func (s *formerCalls) addDescribed(d description, note string) bool {
 		k.plan = plan.OverTable
 	}
 	if f == aggfunc.CountDistinct {
-		k.counted = d.args[0].text + ": " + args[0].Type.Values()
+		k.distinctArg = d.args[0].text + ": " + args[0].Type.Values()
 	}
 	s.calls = append(s.calls, k)
 	return true
 }
 
 // programOf is computation.program for the argument of a stored call, which is empty for count().
-func (s *formerCalls) programOf(text, where string) int {
+func (s *storedComputation) programOf(text, where string) int {
 	switch {
 	case text == "":
 		text = fmt.Sprintf("(%s) ? true : nil", where)

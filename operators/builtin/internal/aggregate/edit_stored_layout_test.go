@@ -21,7 +21,7 @@ func TestStoredLayoutGivesLocations(t *testing.T) {
 		got := s.calls[i]
 		if got.id != want.id || got.location.Word != want.location.Word || got.location.Blob != want.location.Blob ||
 			got.location.Element != want.location.Element || got.set != want.set || got.bit != want.bit {
-			t.Errorf("%s is %+v, want %+v", c.notes[i], got, want)
+			t.Errorf("%s is %+v, want %+v", c.descriptions[i], got, want)
 		}
 	}
 }

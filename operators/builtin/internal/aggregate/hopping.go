@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sliding builds hopping windows from panes one slide long. A row is looked up once, in its
+// hopping builds hopping windows from panes one slide long. A row is looked up once, in its
 // pane, instead of once per window that contains it.
 //
 // Only panes are state, and a window is their merge. twoStacks computes it while the panes and its own
@@ -22,22 +22,22 @@ import (
 //     with its last window. If a later run finds a file with older data, the affected
 //     windows are reopened with a table each.
 //  3. Per-window state from before panesVersion is merged into its window and dropped with it.
-type sliding struct {
+type hopping struct {
 	windowState
-	view   *statestore.View
-	old    windowTables
-	closed *lastEmitted
+	view         *statestore.View
+	wholeWindows windowTables
+	closed       *lastEmitted
 
 	stacks    *twoStacks // nil until needed
 	paged     *paneMerge // likewise
 	spilled   int64      // windows with this pane, or an earlier one, do not use stacks
 	evictions uint64     // when spilled was last checked
 	parts     []windowPart
-	names     []int64
+	labelBuf  []int64
 }
 
-func (s *sliding) open(v *statestore.View) (err error) {
-	if err := s.old.open(v.Paged, rowSpace, s.compute); err != nil {
+func (s *hopping) open(v *statestore.View) (err error) {
+	if err := s.wholeWindows.open(v.Paged, rowSpace, s.compute); err != nil {
 		return err
 	}
 	if s.closed, err = openLastEmitted(v, 0); err != nil {
@@ -50,7 +50,7 @@ func (s *sliding) open(v *statestore.View) (err error) {
 }
 
 // catchUp skips the windows that some partitions have emitted, if the others have no rows in them.
-func (s *sliding) catchUp() error {
+func (s *hopping) catchUp() error {
 	behind := slices.DeleteFunc(slices.Clone(s.view.Partitions()), func(p int32) bool { return s.closed.has(p, s.closed.highest) })
 	for _, pane := range s.panes.rows.Between(columnar.MinTime, s.closed.highest, nil) {
 		if found, err := partitionsIn(s.panes.rows.At(pane), behind); len(found) > 0 || err != nil {
@@ -61,19 +61,19 @@ func (s *sliding) catchUp() error {
 	return s.closed.save()
 }
 
-func (s *sliding) discard() {
+func (s *hopping) discard() {
 	s.discardStacks()
 	s.discardPaged()
 }
 
-func (s *sliding) discardStacks() {
+func (s *hopping) discardStacks() {
 	if s.stacks != nil {
 		s.stacks.scratch.Discard()
 		s.stacks = nil
 	}
 }
 
-func (s *sliding) discardPaged() {
+func (s *hopping) discardPaged() {
 	if s.paged != nil {
 		s.paged.scratch.Discard()
 		s.paged = nil
@@ -81,29 +81,29 @@ func (s *sliding) discardPaged() {
 }
 
 // next returns the first window that has not been emitted and has rows.
-func (s *sliding) next() (label int64, found bool) {
+func (s *hopping) next() (label int64, found bool) {
 	pane, found := s.panes.rows.First()
 	label = pane
 	if s.closed.lowest != columnar.MinTime {
 		label = max(label, s.windows.Grid.Next(s.closed.lowest, 1))
 	}
-	if old, more := s.old.rows.First(); more && (!found || old < label) {
+	if old, more := s.wholeWindows.rows.First(); more && (!found || old < label) {
 		return old, true
 	}
 	return label, found
 }
 
 // reopened returns the windows that contain a pane, and that some partition has emitted.
-func (s *sliding) reopened(pane int64) []int64 {
-	s.names = s.names[:0]
+func (s *hopping) reopened(pane int64) []int64 {
+	s.labelBuf = s.labelBuf[:0]
 	for label := pane; label <= s.closed.highest && s.windows.First(label) <= pane; label = s.windows.Grid.Next(label, 1) {
-		s.names = append(s.names, label)
+		s.labelBuf = append(s.labelBuf, label)
 	}
-	return s.names
+	return s.labelBuf
 }
 
 // emitted returns those of some rows whose partitions have emitted a window.
-func (s *sliding) emitted(label int64, keys *columnar.Keys, rows []int32) []int32 {
+func (s *hopping) emitted(label int64, keys *columnar.Keys, rows []int32) []int32 {
 	if label <= s.closed.lowest {
 		return rows
 	}
@@ -111,12 +111,12 @@ func (s *sliding) emitted(label int64, keys *columnar.Keys, rows []int32) []int3
 }
 
 // needed reports whether a pane belongs to a window not yet emitted.
-func (s *sliding) needed(pane int64) bool {
+func (s *hopping) needed(pane int64) bool {
 	return s.closed.lowest == columnar.MinTime || pane >= s.windows.First(s.windows.Grid.Next(s.closed.lowest, 1))
 }
 
 // advance emits the windows that are final at a watermark, by ascending end.
-func (s *sliding) advance(watermark int64, out operators.Output, c *resultEmitter) error {
+func (s *hopping) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	s.findSpilled()
 	if s.stacks != nil && s.view.Pressed() {
 		s.spill(s.stacks.reached)
@@ -131,15 +131,15 @@ func (s *sliding) advance(watermark int64, out operators.Output, c *resultEmitte
 }
 
 // findSpilled looks for tables that are partly on disk, if there can be new ones.
-func (s *sliding) findSpilled() {
-	evictions := s.panes.evictions() + s.old.evictions()
+func (s *hopping) findSpilled() {
+	evictions := s.panes.evictions() + s.wholeWindows.evictions()
 	if evictions == s.evictions {
 		return
 	}
 	s.evictions = evictions
-	for _, tables := range [...]*windowTables{s.panes, &s.old} {
-		s.names = tables.rows.Namespaces(s.names[:0])
-		for _, label := range s.names {
+	for _, tables := range [...]*windowTables{s.panes, &s.wholeWindows} {
+		s.labelBuf = tables.rows.Namespaces(s.labelBuf[:0])
+		for _, label := range s.labelBuf {
 			if tables.partial(label) {
 				s.spill(label)
 			}
@@ -148,15 +148,15 @@ func (s *sliding) findSpilled() {
 }
 
 // spill gives up the stacks until a pane has left the window.
-func (s *sliding) spill(pane int64) {
+func (s *hopping) spill(pane int64) {
 	s.spilled = max(s.spilled, pane)
 	s.discardStacks()
 }
 
 // emitWindow emits a window in the cheapest way that memory allows.
-func (s *sliding) emitWindow(label int64, out operators.Output, c *resultEmitter) error {
+func (s *hopping) emitWindow(label int64, out operators.Output, c *resultEmitter) error {
 	if label <= s.closed.lowest {
-		return s.emit(label, s.old.rows.At(label), out, c)
+		return s.emit(label, s.wholeWindows.rows.At(label), out, c)
 	}
 	if label > s.closed.highest && s.windows.First(label) > s.spilled {
 		result, err := s.merge(label)
@@ -171,10 +171,10 @@ func (s *sliding) emitWindow(label int64, out operators.Output, c *resultEmitter
 }
 
 // merge returns the table of a window's results, or ErrMemory.
-func (s *sliding) merge(label int64) (result *statestore.Table, err error) {
+func (s *hopping) merge(label int64) (result *statestore.Table, err error) {
 	if s.stacks == nil {
 		s.discardPaged()
-		if s.stacks, err = newTwoStacks(s.view, s.windowState, &s.old); err != nil {
+		if s.stacks, err = newTwoStacks(s.view, s.windowState, &s.wholeWindows); err != nil {
 			return nil, err
 		}
 	}
@@ -182,7 +182,7 @@ func (s *sliding) merge(label int64) (result *statestore.Table, err error) {
 }
 
 // emitPages emits a window without holding all its keys.
-func (s *sliding) emitPages(label int64, out operators.Output, c *resultEmitter) (err error) {
+func (s *hopping) emitPages(label int64, out operators.Output, c *resultEmitter) (err error) {
 	if s.paged == nil {
 		if s.paged, err = newPaneMerge(s.view, s.windowState); err != nil {
 			return err
@@ -192,9 +192,9 @@ func (s *sliding) emitPages(label int64, out operators.Output, c *resultEmitter)
 	if label <= s.closed.highest {
 		skip = func(p int32) bool { return s.closed.has(p, label) }
 	}
-	s.parts = append(s.parts[:0], windowPart{tables: &s.old, label: label})
-	s.names = s.panes.rows.Between(s.windows.First(label), label, s.names[:0])
-	for _, pane := range s.names {
+	s.parts = append(s.parts[:0], windowPart{tables: &s.wholeWindows, label: label})
+	s.labelBuf = s.panes.rows.Between(s.windows.First(label), label, s.labelBuf[:0])
+	for _, pane := range s.labelBuf {
 		s.parts = append(s.parts, windowPart{s.panes, pane, skip})
 	}
 	return s.closing.walkPages(label, 0, s.paged.pages(label, s.parts), func(t *statestore.Table, slots []statestore.Slot) error {
@@ -203,9 +203,9 @@ func (s *sliding) emitPages(label int64, out operators.Output, c *resultEmitter)
 }
 
 // close drops what no later window needs.
-func (s *sliding) close(label int64) error {
+func (s *hopping) close(label int64) error {
 	s.closed.reach(label)
-	s.old.drop(label)
+	s.wholeWindows.drop(label)
 	for {
 		pane, found := s.panes.rows.First()
 		if !found || s.needed(pane) {

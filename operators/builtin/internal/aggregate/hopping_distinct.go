@@ -8,10 +8,10 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// slidingElements implements count_distinct for hopping windows by counting the current
+// hoppingElements implements count_distinct for hopping windows by counting the current
 // window's panes that contain each element. An element costs one lookup when its pane
 // enters the window and one when it leaves.
-type slidingElements struct {
+type hoppingElements struct {
 	distinct []*aggfunc.Distinct  // by the index of their elements
 	groups   *statestore.Tables   // per key: panes that have it, then a distinct count per function
 	seen     []*statestore.Tables // per function and element: panes that have it
@@ -24,8 +24,8 @@ type slidingElements struct {
 	kinds    []columnar.Kind // of the grouping key
 }
 
-func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accumulator) (e *slidingElements, err error) {
-	e = &slidingElements{entered: columnar.MinTime, kinds: c.key}
+func newHoppingElements(v *statestore.View, c *computation, accs []aggfunc.Accumulator) (e *hoppingElements, err error) {
+	e = &hoppingElements{entered: columnar.MinTime, kinds: c.key}
 	e.distinct, _ = splitDistinct(accs)
 	if e.groups, err = v.Tables(paneSpace, statestore.Layout{Words: 1 + len(e.distinct)}); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accum
 
 // count writes a window's distinct counts into its results, once all its panes have been added.
 // whole holds the windows that have tables of their own.
-func (e *slidingElements) count(whole *windowTables, label int64, result *statestore.Table) error {
+func (e *hoppingElements) count(whole *windowTables, label int64, result *statestore.Table) error {
 	e.entered = label
 	old := whole.rows.Lookup(label) != nil
 	if old {
@@ -69,7 +69,7 @@ func (e *slidingElements) count(whole *windowTables, label int64, result *states
 }
 
 // move adds a pane to the window (by = 1) or removes it (by = -1).
-func (e *slidingElements) move(f *windowTables, label int64, by int64) error {
+func (e *hoppingElements) move(f *windowTables, label int64, by int64) error {
 	f.at(label, &e.pane)
 	groups := e.groups.At(0)
 	e.src = e.pane.Table.Slots(e.src[:0])
@@ -93,7 +93,7 @@ func (e *slidingElements) move(f *windowTables, label int64, by int64) error {
 	return nil
 }
 
-func (e *slidingElements) moveElements(i int, by int64) error {
+func (e *hoppingElements) moveElements(i int, by int64) error {
 	elements := e.pane.Elements[i]
 	seen := e.seen[i].At(0)
 	groups := e.groups.At(0)

@@ -20,7 +20,7 @@ type paneMerge struct {
 	scratch  *statestore.View
 	merged   windowTables // the current range, under label 0
 
-	groups, elements sideBySide
+	groups, elements rangeReader
 	pairs            aggfunc.Merge
 	sorter           statestore.Sorter
 	key              []byte

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sideBySide reads several tables in consecutive ranges of keys. Each table has a page of rows in
+// rangeReader reads several tables in consecutive ranges of keys. Each table has a page of rows in
 // memory, and a range ends where the first of these pages does.
-type sideBySide struct {
+type rangeReader struct {
 	readers  []*tableReader
 	used     int    // readers
 	from, to []byte // the keys that are left
@@ -30,14 +30,14 @@ type tableReader struct {
 }
 
 const (
-	// sideBySideBytes is about the size of all pages together.
-	sideBySideBytes = 4 << 20
+	// rangeReaderBytes is about the size of all pages together.
+	rangeReaderBytes = 4 << 20
 	// firstPageRows is small because the size of a table's rows is not known yet.
 	firstPageRows = 16
 )
 
 // open starts over with no tables, for the keys in [from, to).
-func (s *sideBySide) open(from, to []byte) {
+func (s *rangeReader) open(from, to []byte) {
 	s.used = 0
 	s.from = from
 	s.to = to
@@ -45,7 +45,7 @@ func (s *sideBySide) open(from, to []byte) {
 }
 
 // add includes a table, unless it is nil, without the partitions that skip selects.
-func (s *sideBySide) add(t *statestore.Table, skip func(partition int32) bool) {
+func (s *rangeReader) add(t *statestore.Table, skip func(partition int32) bool) {
 	if t == nil {
 		return
 	}
@@ -62,13 +62,13 @@ func (s *sideBySide) add(t *statestore.Table, skip func(partition int32) bool) {
 }
 
 // next visits the rows that each table has in the next range.
-func (s *sideBySide) next(visit visitor) error {
+func (s *rangeReader) next(visit visitor) error {
 	var end []byte
 	readers := s.readers[:s.used]
 	for _, r := range readers {
 		// Waiting until a page is used up would make the ranges as many times shorter as there are tables.
 		if r.end != nil && len(r.rest) <= r.read/2 {
-			if err := r.fill(s.from, s.to, sideBySideBytes/s.used); err != nil {
+			if err := r.fill(s.from, s.to, rangeReaderBytes/s.used); err != nil {
 				return err
 			}
 		}

@@ -25,7 +25,7 @@ func TestSuffixMemoryFollowsThePanes(t *testing.T) {
 		r.process(m.batch(events))
 		r.task.Commit()
 		before, _ := r.store.MemoryBytes()
-		s := r.op.(*aggregate).strategy.(*sliding)
+		s := r.op.(*aggregate).strategy.(*hopping)
 		for label := int64(1000 * panes); label < 2000*panes; label += 1000 {
 			if _, err := s.merge(label); err != nil {
 				t.Fatal(err)

@@ -23,7 +23,7 @@ import (
 // The merges are derived from state, and of the suffixes only the current one is a table.
 type twoStacks struct {
 	windowState
-	old *windowTables // the windows that have tables of their own
+	wholeWindows *windowTables // the windows that have tables of their own
 
 	view     *statestore.View
 	scratch  *statestore.View
@@ -32,9 +32,9 @@ type twoStacks struct {
 	before   int64            // the last pane before the first window; an emptied one can still be on disk
 	split    int64            // the last pane of the suffixes
 	reached  int64            // the last pane of the prefix
-	elements *slidingElements // nil if no function keeps elements
+	elements *hoppingElements // nil if no function keeps elements
 	pairs    aggfunc.Merge
-	names    []int64
+	labelBuf []int64
 }
 
 // Tables in twoStacks.merged.
@@ -45,7 +45,7 @@ const (
 )
 
 func newTwoStacks(v *statestore.View, state windowState, old *windowTables) (s *twoStacks, err error) {
-	s = &twoStacks{windowState: state, old: old, view: v, scratch: v.Scratch(), split: columnar.MinTime, reached: columnar.MinTime}
+	s = &twoStacks{windowState: state, wholeWindows: old, view: v, scratch: v.Scratch(), split: columnar.MinTime, reached: columnar.MinTime}
 	layout := s.compute.layout
 	layout.Words++ // for a savepoint's depth
 	if s.merged, err = s.scratch.Tables(rowSpace, layout); err != nil {
@@ -53,7 +53,7 @@ func newTwoStacks(v *statestore.View, state windowState, old *windowTables) (s *
 	}
 	s.suffix = suffix{view: s.scratch, tables: s.merged, layout: layout}
 	if s.compute.elements > 0 {
-		s.elements, err = newSlidingElements(s.scratch, s.compute, s.accs)
+		s.elements, err = newHoppingElements(s.scratch, s.compute, s.accs)
 	}
 	return s, err
 }
@@ -80,7 +80,7 @@ func (s *twoStacks) merge(label int64) (*statestore.Table, error) {
 	if err := result.CopyFrom(s.suffix.table()); err != nil {
 		return nil, err
 	}
-	for _, more := range []*statestore.Table{s.merged.Lookup(prefixTable), s.old.rows.Lookup(label)} {
+	for _, more := range []*statestore.Table{s.merged.Lookup(prefixTable), s.wholeWindows.rows.Lookup(label)} {
 		if more == nil {
 			continue
 		}
@@ -96,7 +96,7 @@ func (s *twoStacks) merge(label int64) (*statestore.Table, error) {
 			return nil, err
 		}
 	}
-	return result, s.elements.count(s.old, label, result)
+	return result, s.elements.count(s.wholeWindows, label, result)
 }
 
 // flip builds a new suffix from the panes first to last, and empties the prefix.
@@ -146,8 +146,8 @@ func (s *twoStacks) extendSuffix(panes []int64) error {
 
 // labels returns the non-empty panes in (behind, upTo].
 func (s *twoStacks) labels(behind, upTo int64) []int64 {
-	s.names = s.panes.rows.Between(behind+1, upTo, s.names[:0])
-	return s.names
+	s.labelBuf = s.panes.rows.Between(behind+1, upTo, s.labelBuf[:0])
+	return s.labelBuf
 }
 
 // add merges one table into another, without elements.

@@ -69,7 +69,7 @@ func planOver(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.compute.withOuter(r, by.Attach(&operators.Plan{
+	return p.compute.withEntryStage(r, by.Attach(&operators.Plan{
 		Output: p.output, Through: verb.AllThrough(p.input), Table: &operators.Table{Key: key},
 		Class: operators.Convergent, Key: [][]string{by.Names}, FollowsTables: !p.ofTable,
 		MayFail:      p.compute.mayFail || verb.AnyMayFail(p.programs()),
@@ -90,12 +90,12 @@ func (p *overPlan) planCalls(r *verb.Reader, by verb.Key) {
 	if r.Err() == nil {
 		p.frame = planFrame(r, p.order, list.Map[0].Value.Zone)
 	}
-	c := &computation{input: r.Schema, key: verb.Kinds(by.Columns), sorted: true, maxElements: statestore.OperatorSpaces}
+	c := &computation{input: r.Schema, key: verb.Kinds(by.Columns), forOver: true, maxElements: statestore.OperatorSpaces}
 	c.addEntries(r, list)
 	c.assignState()
 	for i, k := range c.calls {
 		if k.tried { // the stored results depend on it
-			c.notes[i] += " tried"
+			c.descriptions[i] += " tried"
 		}
 		if p.frame.mayBeEmpty() && !k.plan.Counts && !isPositional(k.function) {
 			c.columns[i].Type.Nullable = true

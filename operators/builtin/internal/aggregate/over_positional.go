@@ -82,12 +82,12 @@ func (c *computation) addPositional(f *aggfunc.Function, e spec.Entry, parsed *e
 	if args.otherwise >= 0 && !c.programs[args.otherwise].Type().SameValues(result) {
 		return defaultError(e.Value, parsed)
 	}
-	plan := &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return lookedAhead{} }}
+	plan := &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return nullAccumulator{} }}
 	c.calls = append(c.calls, call{function: f, pos: e.Value.At(parsed.From), plan: plan, arg: -1, by: -1, position: args, tried: parsed.Tried})
 	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: result})
-	c.notes = append(c.notes, identity(parsed, e.Value, schema))
+	c.descriptions = append(c.descriptions, identity(parsed, e.Value, schema))
 	c.mayFail = c.mayFail || args.n >= 0 && !isNeighbor(f)
-	c.guarded = nil // the result is that of one row, whatever happens to the others
+	c.triedArguments = nil // the result is that of one row, whatever happens to the others
 	return nil
 }
 
@@ -99,7 +99,7 @@ func defaultError(v spec.Value, parsed *expr.Call) error {
 func (c *computation) checkPositional(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) error {
 	form := positionals[f]
 	switch n := len(parsed.Args); {
-	case !c.sorted:
+	case !c.forOver:
 		return spec.Errorf(v.At(parsed.From), "unknown-function", "%s is no aggregate function; use it in the operator over", f.Name)
 	case n > len(form.params) || n < len(form.params)-form.optional:
 		return spec.Errorf(v.At(parsed.OpenAt), "arguments", "wrong number of arguments; write %s(%s)", f.Name, strings.Join(form.params, ", "))
@@ -153,7 +153,7 @@ func (c *computation) positionalArgs(f *aggfunc.Function, v spec.Value, parsed *
 		if err != nil {
 			return positionalArgs{}, verb.WithPosition(v, 0, err)
 		}
-		if p, err = c.tried(p, parsed, v, schema); err != nil {
+		if p, err = c.nullOnFailure(p, parsed, v, schema); err != nil {
 			return positionalArgs{}, err
 		}
 		programs[i] = c.program(p, shown(given[param], parsed))
@@ -188,7 +188,7 @@ func (s *sortedRows) appendPositional(k *call, out *columnar.Buffer, memory *ove
 			default:
 				s.appendRank(k.function, partition, row, n, out)
 			}
-			if err := memory.follow(&size, out); err != nil {
+			if err := memory.addGrowth(&size, out); err != nil {
 				return err
 			}
 		}

@@ -111,7 +111,7 @@ func (r *overResults) aggregate() error {
 			}
 		case frame.from == frame.to:
 			for i, k := range r.plan.compute.calls {
-				blank{zero: k.plan.Counts}.Emit(nil, r.trail.slot[:], r.byFrame[i], nil)
+				zeroOrNull{zero: k.plan.Counts}.Emit(nil, r.trail.slot[:], r.byFrame[i], nil)
 			}
 		default:
 			if err := r.moveTo(frame); err != nil {
@@ -120,7 +120,7 @@ func (r *overResults) aggregate() error {
 			if err := r.trail.emit(r.trail.slots[0], r.byFrame, &call, failed); err != nil {
 				return err
 			}
-			if err := r.memory.follow(&charged, r.byFrame...); err != nil {
+			if err := r.memory.addGrowth(&charged, r.byFrame...); err != nil {
 				return err
 			}
 		}
@@ -207,8 +207,8 @@ func (m *overMemory) add(bytes int) error {
 	return m.view.Charge(int64(more))
 }
 
-// follow adds what some buffers have grown by since they had a size, and updates that.
-func (m *overMemory) follow(size *int, buffers ...*columnar.Buffer) error {
+// addGrowth adds what some buffers have grown by since they had a size, and updates that.
+func (m *overMemory) addGrowth(size *int, buffers ...*columnar.Buffer) error {
 	had := *size
 	*size = 0
 	for _, b := range buffers {

@@ -27,7 +27,7 @@ type sessions struct {
 	scratch  *statestore.View
 	order    sessionOrder
 	elements []*sessionElements
-	over     []statestore.Slot
+	ended    []statestore.Slot
 	keys     statekey.Builder
 	stale    []int64
 	pairs    aggfunc.Merge
@@ -111,12 +111,12 @@ func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitt
 	if !found {
 		pane = columnar.MaxTime
 	}
-	return s.tidy(pane)
+	return s.dropOrphans(pane)
 }
 
-// tidy deletes what belongs to no fragment, given the first pane that has one. A restart can give a task
+// dropOrphans deletes what belongs to no fragment, given the first pane that has one. A restart can give a task
 // only partitions whose fragments in a pane were all decided, so not every pane is dropped by advance.
-func (s *sessions) tidy(first int64) error {
+func (s *sessions) dropOrphans(first int64) error {
 	s.traces.DropBefore(first)
 	if s.order.index != nil {
 		s.dropBefore(s.order.index, first)
@@ -139,7 +139,7 @@ func (s *sessions) dropBefore(panes *statestore.Tables, first int64) {
 
 // decide is a decider: it merges fragments into the next pane or emits them.
 func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Output, c *resultEmitter) (int, error) {
-	if s.closing.stop() {
+	if s.closing.shouldYield() {
 		return 0, operators.ErrUnfinished
 	}
 	n, stop := s.classify(pane, slots)
@@ -162,14 +162,14 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 // It carries or counts their elements, which can fill the epoch before the last fragment.
 func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err error) {
 	m, next := &s.pairs, pane+s.windows.Gap
-	s.over, m.Src = s.over[:0], m.Src[:0]
+	s.ended, m.Src = s.ended[:0], m.Src[:0]
 	later, err := s.keys.FetchFrom(s.panes.rows.Lookup(next), s.panes.rows.At(pane), slots)
 	if err != nil {
 		return 0, err
 	}
 	for i, slot := range slots {
 		f, into := fragment{pane, slot}, fragment{next, later[i]}
-		merges := into.slot != 0 && s.touch(f, into) && s.reaches(s.time(f, spanStart), next)
+		merges := into.slot != 0 && s.withinGap(f, into) && s.withinLongest(s.time(f, spanStart), next)
 		if err := s.carryOrCount(f, into, merges); err != nil {
 			return i, err
 		}
@@ -177,7 +177,7 @@ func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err err
 		if merges {
 			m.Src = append(m.Src, slot)
 		} else {
-			s.over = append(s.over, slot)
+			s.ended = append(s.ended, slot)
 		}
 	}
 	return len(slots), nil
@@ -217,10 +217,10 @@ func (s *sessions) carryOrCount(f, into fragment, merges bool) error {
 // emit sends the results of the keys in s.over.
 func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c *resultEmitter) error {
 	if s.finished != nil {
-		return s.finished(t, pane, s.over, out)
+		return s.finished(t, pane, s.ended, out)
 	}
 	w := t.Words()
-	return c.emitSlots(t, pane, s.over, func(slot statestore.Slot) (start, end int64) {
+	return c.emitSlots(t, pane, s.ended, func(slot statestore.Slot) (start, end int64) {
 		return columnar.FromOrderedInt64(^w[slot+spanStart]), columnar.FromOrderedInt64(w[slot+spanLast]) + s.windows.Gap
 	}, s.results, out)
 }
@@ -234,13 +234,13 @@ func (s *sessions) time(f fragment, which uint32) int64 {
 	return columnar.FromOrderedInt64(w)
 }
 
-// touch reports whether f starts less than a gap after before ends.
-func (s *sessions) touch(before, f fragment) bool {
+// withinGap reports whether f starts less than a gap after before ends.
+func (s *sessions) withinGap(before, f fragment) bool {
 	return s.time(f, spanFirst) < s.time(before, spanLast)+s.windows.Gap
 }
 
-// reaches reports whether a session that began at start may extend into a pane.
-func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.windows.Longest }
+// withinLongest reports whether a session that began at start may extend into a pane.
+func (s *sessions) withinLongest(start, pane int64) bool { return pane-start <= s.windows.Longest }
 
 // merge merges the fragments in s.pairs.Src into the next pane.
 func (s *sessions) merge(pane, next int64) error {

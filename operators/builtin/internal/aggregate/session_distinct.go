@@ -29,7 +29,7 @@ type sessionElements struct {
 	rows, elements *statestore.Tables
 	word           uint32 // of the count
 	view           *statestore.View
-	closing        *closing
+	closing        *windowCloser
 	seen           *statestore.Tables // scratch
 	sizes          *statestore.Table  // scratch: by name, the number of carried elements if they are many
 	lists          carriedLists
@@ -83,7 +83,7 @@ func openSessionElements(s *windowState, v, scratch *statestore.View) (all []*se
 func (e *sessionElements) drain(f fragment) (err error) {
 	t := e.elements.Lookup(f.pane)
 	for e.rest = e.rest[:0]; t != nil; e.closing.progressed = true {
-		if e.closing.stop() {
+		if e.closing.shouldYield() {
 			return operators.ErrUnfinished
 		}
 		e.begin(f)
@@ -248,7 +248,7 @@ func (e *sessionElements) sweep() error {
 
 func (e *sessionElements) sweepUnder(partition int32, name []byte) (err error) {
 	for more := true; more; more = len(e.under) == sessionPage {
-		if e.closing.stop() {
+		if e.closing.shouldYield() {
 			return operators.ErrUnfinished
 		}
 		if e.under, err = e.page(carriedElements, partition, name, e.under[:0]); err != nil {

@@ -29,7 +29,7 @@ type sessionOrder struct {
 	rows    *statestore.Tables
 	index   *statestore.Tables // nil if elements occupy its space
 	view    *statestore.View
-	closing *closing
+	closing *windowCloser
 
 	// These describe one pane, and can be derived again.
 	pane       int64
@@ -158,7 +158,7 @@ func (o *sessionOrder) eachIndexed(t *statestore.Table, partition int32, from *[
 		if err != nil || len(o.entries) == 0 {
 			return err
 		}
-		if o.closing.stop() {
+		if o.closing.shouldYield() {
 			return operators.ErrUnfinished
 		}
 		if err := o.resolve(t, index); err != nil {
@@ -211,7 +211,7 @@ func (o *sessionOrder) scan(t *statestore.Table, partition int32, needed bool) (
 	}
 	c := &o.cursor
 	for c.Open(t, span); c.Next(); o.closing.progressed = true {
-		if o.closing.stop() {
+		if o.closing.shouldYield() {
 			return false, operators.ErrUnfinished
 		}
 		if err := cmp.Or(o.mark(index, partition, c.Rest()), o.enter(index, c.Page, c.Slots)); err != nil {

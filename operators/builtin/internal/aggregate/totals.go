@@ -44,7 +44,7 @@ type totals struct {
 	expiry  *table.Expiry // nil if no key expires
 
 	changed  []statestore.Changed
-	results  results
+	results  totalsResults
 	old, now []statestore.Slot // groups with a result at the start of the epoch, and at its end
 	oldKeys  []statestore.Slot // where the keys of old are now
 	out      table.Changes
@@ -54,7 +54,7 @@ type totals struct {
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), validators: c.validators(), limits: make([]float64, len(c.programs)),
-		results: newResults(output, keys), out: table.NewChanges(output)}
+		results: newTotalsResults(output, keys), out: table.NewChanges(output)}
 	for i, call := range c.calls {
 		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
 			t.finalizers = append(t.finalizers, k)

@@ -56,7 +56,7 @@ func (c *computation) failingWhenEmpty(columns []columnar.Column) (failing []*en
 		return nil // the caller reports it
 	}
 	row := c.rowWhenEmpty(schema)
-	for _, e := range c.outer {
+	for _, e := range c.entries {
 		p, err := expr.CompileAround(e.Value.Text, e.results, schema, verb.ObjectOptions(e.Value))
 		if own, _ := expr.Calls(e.Value.Text, isOwnScalar); err != nil || len(own) > 0 { // planning runs none of a program's code
 			continue
@@ -75,7 +75,7 @@ func (c *computation) rowWhenEmpty(schema *columnar.Schema) *columnar.Batch {
 		if schema.Columns[i].Name == emptyColumn {
 			col.AppendInt64(1)
 		} else {
-			blank{zero: c.calls[i].plan.Counts}.Emit(nil, make([]statestore.Slot, 1), col, nil)
+			zeroOrNull{zero: c.calls[i].plan.Counts}.Emit(nil, make([]statestore.Slot, 1), col, nil)
 		}
 		row.Cols = append(row.Cols, col.Array())
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// results holds the output rows of groups: key columns, then computed columns.
-type results struct {
+// totalsResults holds the output rows of groups: key columns, then computed columns.
+type totalsResults struct {
 	keys     int // number of leading key columns
 	cols     []*columnar.Buffer
 	batch    columnar.Batch
@@ -23,11 +23,11 @@ type results struct {
 	key      []byte
 }
 
-func newResults(schema *columnar.Schema, keys int) results {
-	return results{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, computed: verb.AllColumns(schema)[keys:]}
+func newTotalsResults(schema *columnar.Schema, keys int) totalsResults {
+	return totalsResults{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, computed: verb.AllColumns(schema)[keys:]}
 }
 
-func (r *results) reset() {
+func (r *totalsResults) reset() {
 	for _, c := range r.cols {
 		c.Reset(c.Type)
 	}
@@ -35,7 +35,7 @@ func (r *results) reset() {
 }
 
 // add appends the rows of the groups in slots of t, whose keys are in the slots keys of now.
-func (r *results) add(t *statestore.Table, slots []statestore.Slot, now *statestore.Table, keys []statestore.Slot, accs []aggfunc.Accumulator) error {
+func (r *totalsResults) add(t *statestore.Table, slots []statestore.Slot, now *statestore.Table, keys []statestore.Slot, accs []aggfunc.Accumulator) error {
 	var first, column int
 	fail := func(row int, cause error) {
 		r.causes[first+row] = fmt.Errorf("%s: %w", r.batch.Schema.Columns[column].Name, cause)
@@ -60,7 +60,7 @@ func (r *results) add(t *statestore.Table, slots []statestore.Slot, now *statest
 }
 
 // encode sets r.batch and r.text.
-func (r *results) encode() {
+func (r *totalsResults) encode() {
 	r.batch.Cols, r.batch.Rows = r.batch.Cols[:0], len(r.causes)
 	for _, c := range r.cols {
 		r.batch.Cols = append(r.batch.Cols, c.Array())
@@ -70,7 +70,7 @@ func (r *results) encode() {
 
 // next returns the row of the group whose key is in the given slot, -1 if it has none. The rows of keys
 // begin at first. Groups must be requested in that order, and at counts those that were.
-func (r *results) next(keys []statestore.Slot, first int, at *int, key statestore.Slot) int32 {
+func (r *totalsResults) next(keys []statestore.Slot, first int, at *int, key statestore.Slot) int32 {
 	if *at == len(keys) || keys[*at] != key {
 		return -1
 	}
@@ -83,7 +83,7 @@ func (r *results) next(keys []statestore.Slot, first int, at *int, key statestor
 }
 
 // pick begins a row of changes, whose values flush adds; -1 is none.
-func (r *results) pick(changes *table.Changes, row int32, retract bool) {
+func (r *totalsResults) pick(changes *table.Changes, row int32, retract bool) {
 	if row >= 0 {
 		changes.Begin(retract)
 		r.picked = append(r.picked, row)
@@ -91,7 +91,7 @@ func (r *results) pick(changes *table.Changes, row int32, retract bool) {
 }
 
 // flush emits the picked rows.
-func (r *results) flush(changes *table.Changes, out operators.Output) error {
+func (r *totalsResults) flush(changes *table.Changes, out operators.Output) error {
 	for i, col := range changes.Cols {
 		col.Take(r.cols[i], r.picked)
 	}

@@ -60,7 +60,7 @@ type trailing struct {
 	compute         *computation
 	ahead           *lookahead // nil without next
 	peers           *peerRows  // nil without peers
-	past            history
+	history         history
 	expire          int64 // microseconds; 0 means never
 	idle            *table.IdleKeys
 
@@ -74,9 +74,9 @@ func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.E
 	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, validators: c.validators(), window: w, expire: expire, compute: c, added: verb.NewBuffers(c.columns)}
 	t.flag = table.NewFlag()
 	if w.Size > 0 {
-		t.past = newTrailHistory(w, c, expire > 0)
+		t.history = newTrailHistory(w, c, expire > 0)
 	} else {
-		t.past = newRunning(c)
+		t.history = newRunning(c)
 	}
 	return t
 }
@@ -113,10 +113,10 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
-	if t.idle, err = table.OpenIdleKeys(ctx.State, t.expire, t.past); err != nil {
+	if t.idle, err = table.OpenIdleKeys(ctx.State, t.expire, t.history); err != nil {
 		return err
 	}
-	return t.past.open(ctx.State)
+	return t.history.open(ctx.State)
 }
 
 func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -148,7 +148,7 @@ func (t *trailing) arguments(cols []arrow.Array) []arrow.Array {
 func (t *trailing) Watermark(now int64, out operators.Output) error {
 	sorted := verb.Cutoff(now, t.window.Lateness)
 	now = verb.Cutoff(sorted, t.window.Next)
-	if err := t.past.prepare(); err != nil {
+	if err := t.history.prepare(); err != nil {
 		return err
 	}
 	err := t.release(sorted, now, func(b *columnar.Batch) error { return t.emit(b, out) })
@@ -157,11 +157,11 @@ func (t *trailing) Watermark(now int64, out operators.Output) error {
 	}
 	switch {
 	case errors.Is(err, operators.ErrUnfinished):
-		return cmp.Or(t.past.pause(now), err)
+		return cmp.Or(t.history.pause(now), err)
 	case err != nil:
 		return err
 	}
-	if err := t.past.evict(now); err != nil {
+	if err := t.history.evict(now); err != nil {
 		return err
 	}
 	return t.idle.Expire(now)
@@ -190,7 +190,7 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		return err
 	}
 	var errs []verb.Failure
-	err = t.past.process(b, t.arguments(b.Cols), restarts, trailOutput{t.added, func(row int32, call int, cause error) {
+	err = t.history.process(b, t.arguments(b.Cols), restarts, trailOutput{t.added, func(row int32, call int, cause error) {
 		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+call].Name, cause)})
 	}})
 	if err != nil {
@@ -244,7 +244,7 @@ func (t *trailing) EmitsAtBarrier() bool { return false }
 // FlushEpoch implements operators.EpochFlusher.
 func (t *trailing) FlushEpoch(operators.Output) error {
 	t.idle.Flush()
-	err := errors.Join(t.rows.Flush(), t.past.flush())
+	err := errors.Join(t.rows.Flush(), t.history.flush())
 	if t.ahead != nil {
 		err = errors.Join(err, t.ahead.rows.Flush())
 	}
@@ -255,6 +255,6 @@ func (t *trailing) FlushEpoch(operators.Output) error {
 }
 
 func (t *trailing) Close() error {
-	t.past.discard()
+	t.history.discard()
 	return nil
 }

@@ -57,8 +57,8 @@ type trailHistory struct {
 // rankKey names the value in each state partition that pause writes.
 var rankKey = []byte("rank")
 
-// errPressed ends the loading of batches that do not fit.
-var errPressed = errors.New("memory is short")
+// errMemoryShort ends the loading of batches that do not fit.
+var errMemoryShort = errors.New("memory is short")
 
 // newTrailHistory returns a history. If its keys expire, it stores all rows by key, where they can be found.
 func newTrailHistory(w window.Trailing, c *computation, expires bool) *trailHistory {
@@ -92,7 +92,7 @@ func (h *trailHistory) open(v *statestore.View) error {
 // prepare returns operators.ErrUnfinished while batches are being moved.
 func (h *trailHistory) prepare() error {
 	if !h.byKey {
-		if err := h.load(); !errors.Is(err, errPressed) {
+		if err := h.load(); !errors.Is(err, errMemoryShort) {
 			return err
 		}
 		h.byKey = true
@@ -101,11 +101,11 @@ func (h *trailHistory) prepare() error {
 		}
 	}
 	for {
-		switch moved, err := h.batches.take(h.keyed.adopt); {
+		switch moved, err := h.batches.removeBatches(h.keyed.importBatch); {
 		case err != nil:
 			return err
 		case !moved:
-			return h.relieve()
+			return h.emptyCacheIfPressed()
 		case h.view.EpochFull():
 			return operators.ErrUnfinished
 		}
@@ -115,7 +115,7 @@ func (h *trailHistory) prepare() error {
 // load gives the trail the stored batches, unless it has them. It returns errPressed if they do not fit.
 func (h *trailHistory) load() error {
 	if h.view.Pressed() {
-		return errPressed
+		return errMemoryShort
 	}
 	if h.loaded {
 		return nil
@@ -128,7 +128,7 @@ func (h *trailHistory) load() error {
 		if err := h.trail.chargeQueue(); err != nil || !h.view.Pressed() {
 			return err
 		}
-		return errPressed
+		return errMemoryShort
 	})
 	if err != nil {
 		return err
@@ -136,9 +136,9 @@ func (h *trailHistory) load() error {
 	return h.trail.sortQueue()
 }
 
-// relieve empties the cache if memory is short: tables do not shrink, so evicting some keys would free
+// emptyCacheIfPressed empties the cache if memory is short: tables do not shrink, so evicting some keys would free
 // nothing. A cache that is little more than one key stays, or that key would be read again and again.
-func (h *trailHistory) relieve() error {
+func (h *trailHistory) emptyCacheIfPressed() error {
 	if h.trail.size() <= h.largest+h.largest/4 || !h.view.Pressed() {
 		return nil
 	}
@@ -205,7 +205,7 @@ func (h *trailHistory) processPane(b *columnar.Batch, pane int64, rows []int32, 
 		for to < len(h.order) && statestore.Slot(h.order[to]>>32) == head {
 			to++
 		}
-		if err := h.relieve(); err != nil {
+		if err := h.emptyCacheIfPressed(); err != nil {
 			return err
 		}
 		err := h.cache(b, h.rows[from:to], pane, head, earlier)
@@ -267,7 +267,7 @@ func (h *trailHistory) cache(b *columnar.Batch, rows []int32, pane int64, head, 
 		h.trail.queue(trailRecord{partition, at, key, entry})
 		n++
 	}
-	h.keyed.forget()
+	h.keyed.releaseCopies()
 	if earlier != 0 {
 		if err := h.keyed.read(pane-h.keyed.length, earlier, after, upTo, queue, h.trail.chargeQueue); err != nil {
 			return err

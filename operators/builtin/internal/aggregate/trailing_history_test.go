@@ -53,7 +53,7 @@ func TestTrailingAtAnyBudget(t *testing.T) {
 			if !slices.Equal(short.rows, plain.rows) || !slices.Equal(short.failed, plain.failed) {
 				t.Errorf("%v: short of memory:\n%v\n%v\nwith memory:\n%v\n%v", window, short.rows, short.failed, plain.rows, plain.failed)
 			}
-			if plain.op.(*trailing).past.(*trailHistory).byKey {
+			if plain.op.(*trailing).history.(*trailHistory).byKey {
 				t.Errorf("%v: rows that fit are stored by key", window)
 			}
 		}
@@ -81,7 +81,7 @@ func TestOlderDataAtAnyBudget(t *testing.T) {
 			}
 		}
 	}
-	if !short.op.(*trailing).past.(*trailHistory).byKey || !slices.Equal(short.rows, plain.rows) {
+	if !short.op.(*trailing).history.(*trailHistory).byKey || !slices.Equal(short.rows, plain.rows) {
 		t.Errorf("stored by key:\n%v\nin batches:\n%v", short.rows, plain.rows)
 	}
 }
@@ -111,7 +111,7 @@ func TestTrailingMemoryStaysLevel(t *testing.T) {
 			t.Errorf("%v: a count of %d after a restart and %d reads", window, counts.sum, r.task.Stats().Misses-misses)
 		}
 		counts.advance(r, 3*3600e6)
-		if _, kept := r.op.(*trailing).past.(*trailHistory).keyed.heads.First(); kept != (window["last"] == nil) {
+		if _, kept := r.op.(*trailing).history.(*trailHistory).keyed.heads.First(); kept != (window["last"] == nil) {
 			t.Errorf("%v: idle keys are kept: %v", window, kept)
 		}
 	}
@@ -130,7 +130,7 @@ func TestCountWindowDeletesChunks(t *testing.T) {
 		r.process(events)
 		new(trailCounts).advance(r, epoch+1)
 	}
-	if chunks := r.op.(*trailing).past.(*trailHistory).keyed.chunks.At(0).Estimate(); chunks < 1 || chunks > 3 {
+	if chunks := r.op.(*trailing).history.(*trailHistory).keyed.chunks.At(0).Estimate(); chunks < 1 || chunks > 3 {
 		t.Errorf("%d chunks for a window of 300 rows", chunks)
 	}
 }

@@ -61,7 +61,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		Timing:         timing,
 		StateVersion:   trailingVersion,
 		OldestState:    1,
-		StateLayout:    compute.header + strings.Join(compute.notes, ", "),
+		StateLayout:    compute.header + strings.Join(compute.descriptions, ", "),
 		KeepsEventTime: true,
 		Keeps:          trailingKeeps(w, expire),
 		Notes:          compute.explained,

@@ -41,8 +41,8 @@ type trailStore struct {
 	all   int
 
 	partitions []int32
-	taking     statestore.Span // what take has left of the pane taken
-	taken      int64
+	removeSpan statestore.Span // what take has left of the pane taken
+	removePane int64
 	cursor     statestore.Cursor
 	slots      []statestore.Slot
 	records    []trailRecord
@@ -65,7 +65,7 @@ func (s *trailStore) open(v *statestore.View, space uint8, w window.Trailing) (e
 	if !w.Rows {
 		s.length = max(w.Size/panesPerWindow, shortestPane)
 	}
-	s.partitions, s.taken = v.Partitions(), columnar.MinTime
+	s.partitions, s.removePane = v.Partitions(), columnar.MinTime
 	s.pending = make([][]byte, slices.Max(s.partitions)+1)
 	s.tables, err = v.Paged(space, trailLayout)
 	return err
@@ -142,24 +142,24 @@ func (s *trailStore) decode(t *statestore.Table, slot statestore.Slot, fn func([
 	return fn(s.records)
 }
 
-// take removes a few batches and passes each to fn. It reports false if there was none.
-func (s *trailStore) take(fn func([]trailRecord) error) (bool, error) {
+// removeBatches removes a few batches and passes each to fn. It reports false if there was none.
+func (s *trailStore) removeBatches(fn func([]trailRecord) error) (bool, error) {
 	const batches = 8
 	for {
 		pane, found := s.tables.First()
 		if !found {
 			return false, nil
 		}
-		if pane != s.taken {
-			s.taken, s.taking = pane, statestore.Span{Partition: s.partitions[0], Limit: batches}
+		if pane != s.removePane {
+			s.removePane, s.removeSpan = pane, statestore.Span{Partition: s.partitions[0], Limit: batches}
 		}
 		t := s.tables.At(pane)
 		var err error
-		if s.slots, err = t.FetchRange(s.taking, s.slots[:0]); err != nil {
+		if s.slots, err = t.FetchRange(s.removeSpan, s.slots[:0]); err != nil {
 			return false, err
 		}
 		if n := len(s.slots); n > 0 {
-			s.taking.From = statestore.After(t.Key(nil, s.slots[n-1]))
+			s.removeSpan.From = statestore.After(t.Key(nil, s.slots[n-1]))
 			for _, slot := range s.slots {
 				if err := cmp.Or(s.decode(t, slot, fn), t.Remove(slot)); err != nil {
 					return false, err
@@ -167,8 +167,8 @@ func (s *trailStore) take(fn func([]trailRecord) error) (bool, error) {
 			}
 			return true, nil
 		}
-		if next := slices.Index(s.partitions, s.taking.Partition) + 1; next < len(s.partitions) {
-			s.taking.Partition, s.taking.From = s.partitions[next], nil
+		if next := slices.Index(s.partitions, s.removeSpan.Partition) + 1; next < len(s.partitions) {
+			s.removeSpan.Partition, s.removeSpan.From = s.partitions[next], nil
 		} else {
 			s.tables.Drop(pane)
 		}

@@ -137,8 +137,8 @@ func (k *trailKeyed) copy(rows []byte) []byte {
 	return k.copied[len(k.copied)-len(rows):]
 }
 
-// forget reuses the memory of the entries that were read.
-func (k *trailKeyed) forget() { k.copied = k.copied[:0] }
+// releaseCopies reuses the memory of the entries that were read.
+func (k *trailKeyed) releaseCopies() { k.copied = k.copied[:0] }
 
 // span returns the range of a key's chunks that are named by a time or number in (after, upTo].
 func (k *trailKeyed) span(heads *statestore.Table, head statestore.Slot, after, upTo int64) statestore.Span {
@@ -241,8 +241,8 @@ func (k *trailKeyed) seal(heads *statestore.Table) error {
 	return err
 }
 
-// adopt stores the rows of one of trailStore's batches.
-func (k *trailKeyed) adopt(batch []trailRecord) error {
+// importBatch stores the rows of one of trailStore's batches.
+func (k *trailKeyed) importBatch(batch []trailRecord) error {
 	if len(batch) == 0 {
 		return nil
 	}

@@ -50,18 +50,18 @@ type trail struct {
 	// restarts tells, by row of the batch, that its key has expired before it; nil if keys never do.
 	restarts []bool
 
-	trackers []aggfunc.Tracker
-	tracked  []trackedCall   // by call
-	distinct []trailDistinct // those of the trackers whose values are stored after the partial
-	taken    aggfunc.TrackedRow
-	slot     [1]statestore.Slot
-	scratch  *statestore.View
-	slots    []statestore.Slot // the key of each row in process
-	lifted   []statestore.Slot
-	walk     []int32
-	entry    []byte
-	one      statekey.Builder
-	merged   statestore.Slot // the partial last returned by result
+	trackers   []aggfunc.Tracker
+	tracked    []trackedCall   // by call
+	distinct   []trailDistinct // those of the trackers whose values are stored after the partial
+	trackedRow aggfunc.TrackedRow
+	slot       [1]statestore.Slot
+	scratch    *statestore.View
+	slots      []statestore.Slot // the key of each row in process
+	lifted     []statestore.Slot
+	walk       []int32
+	entry      []byte
+	one        statekey.Builder
+	merged     statestore.Slot // the partial last returned by result
 }
 
 // trailWriter stores the entry of a batch's row.
@@ -154,7 +154,7 @@ func (t *trail) openTrackers() error {
 	c := t.states.compute
 	t.tracked = make([]trackedCall, len(c.calls))
 	for i, acc := range t.states.accs {
-		if tried, ok := acc.(tolerant); ok { // no tracked result fails
+		if tried, ok := acc.(nullOnError); ok { // no tracked result fails
 			acc = tried.Accumulator
 		}
 		tracked, ok := acc.(aggfunc.Tracked)
@@ -237,7 +237,7 @@ func (t *trail) emit(key statestore.Slot, results []*columnar.Buffer, call *int,
 	}
 	for i, out := range results {
 		*call = i
-		if k := &t.states.compute.calls[i]; k.hides() && t.states.table.Words()[t.slot[0]+k.mask] != 0 {
+		if k := &t.states.compute.calls[i]; k.nullWhenMasked() && t.states.table.Words()[t.slot[0]+k.mask] != 0 {
 			out.AppendNull()
 		} else if c := t.tracked[i]; c.acc != nil {
 			t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], out)
@@ -300,9 +300,9 @@ func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at 
 	if err != nil {
 		return err
 	}
-	t.taken = aggfunc.TrackedRow{Table: t.states.table, Partial: state, Partition: partition, Key: keyBytes}
+	t.trackedRow = aggfunc.TrackedRow{Table: t.states.table, Partial: state, Partition: partition, Key: keyBytes}
 	for _, tracker := range t.trackers {
-		if err := tracker.Take(row, &t.taken); err != nil {
+		if err := tracker.Take(row, &t.trackedRow); err != nil {
 			return err
 		}
 	}

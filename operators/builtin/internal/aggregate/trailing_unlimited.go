@@ -30,7 +30,7 @@ type running struct {
 
 	all     []int32
 	groups  []statestore.Slot // by row
-	stretch uint64            // the number of the current stretch
+	segment uint64            // the number of the current stretch
 	seenIn  []uint64          // by Table.Number of a group: the last stretch that had it
 }
 
@@ -62,7 +62,7 @@ func (r *running) process(b *columnar.Batch, values []arrow.Array, restarts []bo
 	var call int
 	failed := func(j int, cause error) { out.fail(p.Rows[j], call, cause) }
 	for from, to := 0, 0; from < b.Rows; from = to {
-		to = r.endOfStretch(from)
+		to = r.endOfSegment(from)
 		p.Rows, p.Slots = r.all[from:to], r.groups[from:to]
 		if err := r.add(values, restarts); err != nil {
 			return err
@@ -74,18 +74,18 @@ func (r *running) process(b *columnar.Batch, values []arrow.Array, restarts []bo
 	return nil
 }
 
-// endOfStretch returns the first row after from whose key has a row since from, or the end of the batch.
-func (r *running) endOfStretch(from int) int {
-	r.stretch++
+// endOfSegment returns the first row after from whose key has a row since from, or the end of the batch.
+func (r *running) endOfSegment(from int) int {
+	r.segment++
 	for row := from; row < len(r.groups); row++ {
 		n := r.part.Table.Number(r.groups[row])
 		if n >= len(r.seenIn) {
 			r.seenIn = append(r.seenIn, make([]uint64, n+1-len(r.seenIn))...)
 		}
-		if r.seenIn[n] == r.stretch {
+		if r.seenIn[n] == r.segment {
 			return row
 		}
-		r.seenIn[n] = r.stretch
+		r.seenIn[n] = r.segment
 	}
 	return len(r.groups)
 }

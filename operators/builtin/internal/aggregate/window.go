@@ -46,7 +46,7 @@ type windowState struct {
 	results []aggfunc.Accumulator // accs, as they emit
 	panes   *windowTables
 	traces  *table.Traces
-	closing *closing
+	closing *windowCloser
 }
 
 // closeDue closes the windows that next returns while they are final at a watermark, and the epoch has room.
@@ -56,7 +56,7 @@ func (s *windowState) closeDue(watermark int64, next func() (label int64, found 
 		if !found || !s.windows.Due(label, watermark) {
 			return nil
 		}
-		if s.closing.stop() {
+		if s.closing.shouldYield() {
 			return operators.ErrUnfinished
 		}
 		if err := close(label); err != nil {
@@ -97,7 +97,7 @@ type earlyStrategy interface {
 
 // newPaneFiller returns an aggregate that takes rows but cannot emit.
 func newPaneFiller(w window.Assigner, c *computation) *aggregate {
-	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &closing{}}
+	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &windowCloser{}}
 	state.results = c.masking(state.accs)
 	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), validators: c.validators(), watermark: math.MinInt64}
 }
@@ -108,7 +108,7 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 	a.emitter, a.filled = newResultEmitter(output, keys, w, state.traces), f != nil
 	switch {
 	case w.Panes > 1:
-		a.strategy = &sliding{windowState: state}
+		a.strategy = &hopping{windowState: state}
 	case w.Steps != nil:
 		a.strategy = &cumulative{windowState: state}
 	case f != nil:
@@ -214,9 +214,9 @@ func (a *aggregate) distribute(b *columnar.Batch, groups []window.Group, out ope
 		return err
 	}
 	for _, g := range groups {
-		if s, ok := a.strategy.(*sliding); ok && g.Label <= s.closed.highest {
+		if s, ok := a.strategy.(*hopping); ok && g.Label <= s.closed.highest {
 			for _, label := range s.reopened(g.Label) {
-				if err := a.add(&s.old, b, s.emitted(label, b.Keys, g.Rows), label, fold); err != nil {
+				if err := a.add(&s.wholeWindows, b, s.emitted(label, b.Keys, g.Rows), label, fold); err != nil {
 					return err
 				}
 			}

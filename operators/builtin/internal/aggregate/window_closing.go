@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// closing takes a final window through its keys, in as many epochs as that needs.
+// windowCloser takes a final window through its keys, in as many epochs as that needs.
 //
 // To close a window is to walk over one or more tables in key order, the phases, and then to drop
 // them. Deleting each key on the way would record the progress too, but cost a write per key, and
@@ -24,7 +24,7 @@ import (
 //     tasks stopped at different keys, or in different windows.
 //  2. Exactly the keys before a partition's bookmark have been visited.
 //  3. A window that has bookmarks takes no rows.
-type closing struct {
+type windowCloser struct {
 	view       *statestore.View
 	bookmarks  map[int64][]bookmark // by label and state partition; only of half-closed windows
 	progressed bool                 // since the watermark was given
@@ -55,7 +55,7 @@ type visitor func(t *statestore.Table, slots []statestore.Slot) error
 // pager passes the rows from a key on to visit, in key order and in pages that are not empty.
 type pager func(from []byte, visit visitor) error
 
-func (c *closing) open(v *statestore.View) error {
+func (c *windowCloser) open(v *statestore.View) error {
 	c.view, c.bookmarks = v, map[int64][]bookmark{}
 	for _, p := range v.Partitions() {
 		var malformed error
@@ -64,7 +64,7 @@ func (c *closing) open(v *statestore.View) error {
 				malformed = fmt.Errorf("aggregate: the bookmark %x of a window is malformed", key)
 				return false
 			}
-			c.of(int64(binary.BigEndian.Uint64(key)))[p] = bookmark{value[0], bytes.Clone(value[1:])}
+			c.bookmarksOf(int64(binary.BigEndian.Uint64(key)))[p] = bookmark{value[0], bytes.Clone(value[1:])}
 			return true
 		})
 		if err = cmp.Or(err, malformed); err != nil {
@@ -74,19 +74,19 @@ func (c *closing) open(v *statestore.View) error {
 	return nil
 }
 
-// of returns a window's bookmarks, creating them if needed.
-func (c *closing) of(label int64) []bookmark {
+// bookmarksOf returns a window's bookmarks, creating them if needed.
+func (c *windowCloser) bookmarksOf(label int64) []bookmark {
 	if c.bookmarks[label] == nil {
 		c.bookmarks[label] = make([]bookmark, slices.Max(c.view.Partitions())+1)
 	}
 	return c.bookmarks[label]
 }
 
-// stop reports whether the rest of the work should wait for the next epoch.
-func (c *closing) stop() bool { return c.progressed && c.view.EpochFull() }
+// shouldYield reports whether the rest of the work should wait for the next epoch.
+func (c *windowCloser) shouldYield() bool { return c.progressed && c.view.EpochFull() }
 
 // walk visits, in key order, the rows of t that a phase of a window has not visited yet. t may be nil.
-func (c *closing) walk(label int64, phase uint8, t *statestore.Table, visit visitor) error {
+func (c *windowCloser) walk(label int64, phase uint8, t *statestore.Table, visit visitor) error {
 	if t == nil {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (c *closing) walk(label int64, phase uint8, t *statestore.Table, visit visi
 
 // walkAnyOrder is like walk for a phase that emits nothing. It does not sort a table that one epoch can
 // handle at once.
-func (c *closing) walkAnyOrder(label int64, phase uint8, t *statestore.Table, visit visitor) error {
+func (c *windowCloser) walkAnyOrder(label int64, phase uint8, t *statestore.Table, visit visitor) error {
 	const atOnce = 1 << 17 // rows; with their undo records, well within an epoch's overdraft
 	if t == nil || t.Partial() || t.Len() > atOnce || c.bookmarks[label] != nil {
 		return c.walk(label, phase, t, visit)
@@ -117,7 +117,7 @@ func (c *closing) walkAnyOrder(label int64, phase uint8, t *statestore.Table, vi
 }
 
 // pagesOf reads copies of a table's rows. A cursor does not sort them again at every step.
-func (c *closing) pagesOf(t *statestore.Table) pager {
+func (c *windowCloser) pagesOf(t *statestore.Table) pager {
 	return func(from []byte, visit visitor) error {
 		for c.cursor.Open(t, statestore.Span{Partition: statestore.AllPartitions, From: from}); c.cursor.Next(); {
 			if err := visit(c.cursor.Page, c.cursor.Slots); err != nil {
@@ -129,7 +129,7 @@ func (c *closing) pagesOf(t *statestore.Table) pager {
 }
 
 // walkPages is like walk for rows that need not be in one table.
-func (c *closing) walkPages(label int64, phase uint8, pages pager, visit visitor) error {
+func (c *windowCloser) walkPages(label int64, phase uint8, pages pager, visit visitor) error {
 	start := c.earliest(label)
 	if start.phase > phase {
 		return nil
@@ -154,7 +154,7 @@ func (c *closing) walkPages(label int64, phase uint8, pages pager, visit visitor
 }
 
 // earliest returns the bookmark of the partition that has come least far.
-func (c *closing) earliest(label int64) (first bookmark) {
+func (c *windowCloser) earliest(label int64) (first bookmark) {
 	if marks := c.bookmarks[label]; marks != nil {
 		for i, p := range c.view.Partitions() {
 			if i == 0 || marks[p].before(first) {
@@ -166,14 +166,14 @@ func (c *closing) earliest(label int64) (first bookmark) {
 }
 
 // visited reports whether a row is before its partition's bookmark in a half-closed window.
-func (c *closing) visited(label int64, phase uint8, t *statestore.Table, s statestore.Slot) bool {
+func (c *windowCloser) visited(label int64, phase uint8, t *statestore.Table, s statestore.Slot) bool {
 	c.key = t.Key(c.key[:0], s)
 	return bookmark{phase, c.key}.before(c.bookmarks[label][t.Partition(s)])
 }
 
 // pause stores a bookmark in the partitions that are not beyond it, and returns operators.ErrUnfinished.
-func (c *closing) pause(label int64, at bookmark) error {
-	marks, value := c.of(label), append([]byte{at.phase}, at.key...)
+func (c *windowCloser) pause(label int64, at bookmark) error {
+	marks, value := c.bookmarksOf(label), append([]byte{at.phase}, at.key...)
 	for _, p := range c.view.Partitions() {
 		if at.before(marks[p]) {
 			continue
@@ -187,7 +187,7 @@ func (c *closing) pause(label int64, at bookmark) error {
 }
 
 // finish deletes the bookmarks of a window that is closed.
-func (c *closing) finish(label int64) error {
+func (c *windowCloser) finish(label int64) error {
 	c.progressed = true
 	if c.bookmarks[label] == nil {
 		return nil
@@ -202,7 +202,7 @@ func (c *closing) finish(label int64) error {
 }
 
 // latest returns the last half-closed window.
-func (c *closing) latest() (label int64, found bool) {
+func (c *windowCloser) latest() (label int64, found bool) {
 	label = columnar.MinTime
 	for l := range c.bookmarks {
 		label = max(label, l)

@@ -78,7 +78,7 @@ func (e *earlySessions) emitChanges(out operators.Output) error {
 			}
 		}
 		for slots := range slices.Chunk(e.live, sessionPage) {
-			if err := e.chainAll(pane, slots, out); err != nil {
+			if err := e.emitChains(pane, slots, out); err != nil {
 				return err
 			}
 		}
@@ -86,26 +86,26 @@ func (e *earlySessions) emitChanges(out operators.Output) error {
 	return e.flush(out)
 }
 
-// chainAll calls chain for some fragments of a pane.
-func (e *earlySessions) chainAll(pane int64, slots []statestore.Slot, out operators.Output) error {
+// emitChains calls chain for some fragments of a pane.
+func (e *earlySessions) emitChains(pane int64, slots []statestore.Slot, out operators.Output) error {
 	if err := e.fetchAdjacent(pane, slots); err != nil {
 		return err
 	}
 	for _, slot := range slots {
-		if err := e.chain(fragment{pane, slot}, out); err != nil {
+		if err := e.emitChain(fragment{pane, slot}, out); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// chain emits the sessions in the run of fragments around p that are less than a gap apart.
-func (e *earlySessions) chain(p fragment, out operators.Output) error {
+// emitChain emits the sessions in the run of fragments around p that are less than a gap apart.
+func (e *earlySessions) emitChain(p fragment, out operators.Output) error {
 	if _, done := e.done[p]; done {
 		return nil
 	}
 	for {
-		before, found, err := e.touching(p, -1)
+		before, found, err := e.adjacentFragment(p, -1)
 		if err != nil {
 			return err
 		}
@@ -119,10 +119,10 @@ func (e *earlySessions) chain(p fragment, out operators.Output) error {
 		for e.parts = e.parts[:0]; ; {
 			e.parts, e.done[p] = append(e.parts, p), struct{}{}
 			var err error
-			if p, found, err = e.touching(p, 1); err != nil {
+			if p, found, err = e.adjacentFragment(p, 1); err != nil {
 				return err
 			}
-			if !found || !e.sessions.reaches(start, p.pane) {
+			if !found || !e.sessions.withinLongest(start, p.pane) {
 				break
 			}
 		}
@@ -191,9 +191,9 @@ func (e *earlySessions) fetchAdjacent(pane int64, slots []statestore.Slot) error
 	return nil
 }
 
-// touching returns the same key's fragment in the previous (-1) or next (1) pane, if it is less than a
+// adjacentFragment returns the same key's fragment in the previous (-1) or next (1) pane, if it is less than a
 // gap away.
-func (e *earlySessions) touching(p fragment, by int64) (other fragment, found bool, err error) {
+func (e *earlySessions) adjacentFragment(p fragment, by int64) (other fragment, found bool, err error) {
 	other.pane = p.pane + by*e.windows.Gap
 	t := e.panes.rows.Lookup(other.pane)
 	if _, absent := e.absent[neighbor{p, by}]; absent || t == nil {
@@ -205,7 +205,7 @@ func (e *earlySessions) touching(p fragment, by int64) (other fragment, found bo
 		return other, false, err
 	}
 	if by < 0 {
-		return other, e.sessions.touch(other, p), nil
+		return other, e.sessions.withinGap(other, p), nil
 	}
-	return other, e.sessions.touch(p, other), nil
+	return other, e.sessions.withinGap(p, other), nil
 }

@@ -82,19 +82,19 @@ func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfun
 	quiet := slices.Clone(accs)
 	for i, call := range c.calls {
 		if zero := f.zero(call.plan); zero || f.with != "previous" {
-			quiet[i] = blank{accs[i], zero}
+			quiet[i] = zeroOrNull{accs[i], zero}
 		}
 	}
 	return quiet
 }
 
-// blank emits zero or null, regardless of state.
-type blank struct {
+// zeroOrNull emits zero or null, regardless of state.
+type zeroOrNull struct {
 	aggfunc.Accumulator
 	zero bool
 }
 
-func (b blank) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (b zeroOrNull) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for range slots {
 		if b.zero {
 			out.AppendZero()

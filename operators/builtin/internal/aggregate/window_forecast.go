@@ -35,7 +35,7 @@ func (a *aggregate) SearchDue(s *forecast.Search) error {
 func (a *aggregate) firstEnd() int64 {
 	label, found := a.panes.rows.First()
 	switch s := a.strategy.(type) {
-	case *sliding:
+	case *hopping:
 		label, found = s.next()
 	case *filling:
 		label, found = s.next()
@@ -109,7 +109,7 @@ func (s *sessions) searchPage(search *forecast.Search, pane int64, page *statest
 	for i, slot := range slots {
 		start := columnar.FromOrderedInt64(^w[slot+spanStart])
 		end := columnar.FromOrderedInt64(w[slot+spanLast]) + s.windows.Gap
-		continues := later[i] != 0 && s.time(fragment{next, later[i]}, spanFirst) < end && s.reaches(start, next)
+		continues := later[i] != 0 && s.time(fragment{next, later[i]}, spanFirst) < end && s.withinLongest(start, next)
 		if !continues {
 			search.Add(verb.DueAt(end, s.windows.Lateness))
 		}

@@ -20,8 +20,8 @@ func (a *aggregate) ListKeys(partition int32, from []byte, limit int) ([][]byte,
 // groupTables returns the families that have a row per key.
 func (a *aggregate) groupTables() []*statestore.Tables {
 	switch s := a.strategy.(type) {
-	case *sliding:
-		return []*statestore.Tables{a.panes.rows, s.old.rows}
+	case *hopping:
+		return []*statestore.Tables{a.panes.rows, s.wholeWindows.rows}
 	case *cumulative:
 		return []*statestore.Tables{a.panes.rows, s.sums.rows}
 	case *filling:
@@ -83,8 +83,8 @@ func (a *aggregate) copyKey(e *statestore.Excerpt, partition int32, key []byte) 
 		}
 	}
 	switch s := a.strategy.(type) {
-	case *sliding:
-		for _, family := range s.old.elements {
+	case *hopping:
+		for _, family := range s.wholeWindows.elements {
 			err = errors.Join(err, copyTables(family, key, e.CopyPrefixed))
 		}
 		return errors.Join(err, e.CopyValues(s.closed.ns))
