@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/program/gocall"
 )
 
-// noRow stands for the timer where a row is expected.
+// noRow is passed in place of a row's index to call the Handler's timer.
 const noRow = -1
 
 var (
@@ -38,7 +38,7 @@ func (o *operator) callRow(item int) error {
 	return o.applyCall(e, b.Traces.At(row))
 }
 
-// callTimer fires a key's timer. endless is set if neither a row, the watermark nor expiry will stop the key's timers.
+// callTimer fires a key's timer. endless is set if no row, watermark or expiry will ever stop the key's timers.
 func (o *operator) callTimer(e entry, endless bool) error {
 	at, repeats := e.timer(), e.words[repeatsWord]+1
 	failure := o.callHandler(e, at, 0, noRow)
@@ -62,7 +62,7 @@ func (o *operator) callTimer(e entry, endless bool) error {
 	return o.applyCall(e, nil)
 }
 
-// discardIfFailed drops the results of a call if that has failed, and reports whether it has.
+// discardIfFailed drops the results of a call that has failed, and reports whether the call has failed.
 func (o *operator) discardIfFailed(failure error) bool {
 	o.run.failed = failure != nil
 	if o.run.failed {
@@ -71,7 +71,7 @@ func (o *operator) discardIfFailed(failure error) bool {
 	return o.run.failed
 }
 
-// callHandler runs the handler on a copy of an entry, and leaves the outcome in o.call.
+// callHandler calls the Handler for a row or a timer without changing the entry, and leaves the outcome in o.call.
 func (o *operator) callHandler(e entry, at int64, input int, row int32) (failure error) {
 	if o.config.Custom {
 		o.calls.Count()
@@ -100,7 +100,7 @@ func (o *operator) callHandler(e entry, at int64, input int, row int32) (failure
 	return checkSize(c.State)
 }
 
-// recoverPanic turns a panic into a failure. The first one is also logged, since error rows may be dropped.
+// recoverPanic turns a panic into a failure. The first panic is also logged, since error rows may be dropped.
 func (o *operator) recoverPanic(failure *error) {
 	cause := recover()
 	if cause == nil {
@@ -113,10 +113,11 @@ func (o *operator) recoverPanic(failure *error) {
 	}
 }
 
-// applyCall makes the outcome of a call take effect.
+// applyCall stores the timer and state that a successful call has left in o.call, and records the call's results.
 func (o *operator) applyCall(e entry, trace []byte) error {
 	c := &o.call
-	// A timer in the past fires at the call's time. But one that waits for a backlog must not be put off by each row.
+	// A timer that is set in the past fires at the call's time. But a timer that is already overdue, and waits for a
+	// backlog, must not be postponed by each row.
 	e.setTimer(max(c.Timer, min(c.Time, e.timer())))
 	if c.Cached == 0 {
 		if err := e.setState(c.State, o.formats.present); err != nil {

@@ -5,18 +5,19 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// agenda is the work at hand. Each item is a key whose timers fire up to some time, and which then may get a row.
+// agenda is a list of work for the Handler. Each item names a key. The key's timers fire up to the item's time, and
+// then the key receives the item's row, if the item has one.
 type agenda struct {
 	table *statestore.Table
 	slots []statestore.Slot
 
-	until int64   // the time of all items, unless
-	times []int64 // their rows have event times
+	until int64   // the time of all items, if times is nil
+	times []int64 // by item: the event time of its row
 
-	rows    []int32          // by item; nil if they have none
+	rows    []int32          // by item: its row; nil if the items only fire timers
 	batches []columnar.Batch // by input
-	input   int              // of all rows, unless
-	inputs  []int64          // they differ
+	input   int              // the input of all rows, if inputs is nil
+	inputs  []int64          // by item: the input of its row
 	refused []bool           // by item, or nil; see call_size_limit.go
 }
 
@@ -38,7 +39,8 @@ func (a *agenda) inputOf(item int) int {
 
 func (a *agenda) isRefused(item int) bool { return a.refused != nil && a.refused[item] }
 
-// runAgenda carries out an agenda, and returns how many of its items the step has had room for.
+// runAgenda makes the calls of an agenda, and then lists its keys in the timer queue. It returns how many items it
+// finished before the step was full.
 func (o *operator) runAgenda(a agenda) (done int, err error) {
 	a.table = o.entries.At(0)
 	o.agenda = a
@@ -76,7 +78,7 @@ func (o *operator) callNext(item int) (next int, err error) {
 
 func (o *operator) timerDue(e entry, t int64) bool { return e.timer() <= min(t, o.expiry(e), Never-1) }
 
-// fire calls a key's timer on the way to t, and ends the step if that is full.
+// fire fires a key's timer, which is due at or before t, and ends the step if the step is full.
 func (o *operator) fire(e entry, t int64) error {
 	at := e.timer()
 	err := o.callTimer(e, t == Never && o.config.Expire == 0)
@@ -86,8 +88,8 @@ func (o *operator) fire(e entry, t int64) error {
 	return err
 }
 
-// expiresNext reports whether an item's key expires before its next call. Nothing expires at the end of input,
-// which may grow before the next run.
+// expiresNext reports whether an item's key expires before its next call. Nothing expires at the end of input, because
+// the input may grow before the next run.
 func (o *operator) expiresNext(item int) bool {
 	if o.config.Expire == 0 {
 		return false
@@ -96,7 +98,7 @@ func (o *operator) expiresNext(item int) bool {
 	return o.expiry(e) <= t && t != Never && !o.timerDue(e, t) && !o.isEmpty(e)
 }
 
-// isEmpty is entry.empty for a key whose state can be in the cache.
+// isEmpty is like entry.empty, but also counts a state that is held in the Cache.
 func (o *operator) isEmpty(e entry) bool { return e.empty() && o.run.cached[e.slot] == 0 }
 
 func (o *operator) expire(e entry) error {

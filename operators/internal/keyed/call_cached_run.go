@@ -4,13 +4,15 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// To decode and encode a key's state for each call makes a failed call easy to discard, but a growing list then costs
-// the square of its length. So a large state begins a run: a series of calls between which the Cache keeps states decoded.
+// Decoding and encoding a key's state for each call makes a failed call easy to discard, but a growing list then costs
+// the square of its length. So a large state begins a run: a series of calls between which the Cache keeps states
+// decoded.
 //
 //  1. A run stores its states at its end, and emits nothing before. Until then it can be undone.
-//  2. A call that fails may have spoilt a cached state. The run is undone and repeated up to that call, which then
-//     is made by itself. Results are undone too, so they agree with the state even if a call answers otherwise now.
-//  3. A state that cannot be stored shows only at the end. The run is repeated with half of its calls, down to the one at fault.
+//  2. A call that fails may have corrupted a cached state. The run is undone and repeated up to that call, which then
+//     is made by itself. Results are undone too, so they agree with the state even if a call now behaves differently.
+//  3. A state that cannot be stored is found only at the end. The run is repeated with half of its calls,
+//     down to the faulty call.
 //  4. A failure shortens the following runs, and each full run doubles the next, so that little work is lost.
 
 const (
@@ -24,14 +26,14 @@ const (
 // run is the open run of an operator, if there is one.
 type run struct {
 	cache Cache // nil if the operator makes no runs
-	limit int   // of the next run's calls
+	limit int   // the most calls that the next run makes
 
 	open    bool
-	failed  bool                    // its last call has
+	failed  bool                    // the last call has failed
 	cached  map[statestore.Slot]int // see Call.Cached
-	entries []cachedEntry           // in the same order
-	bytes   int                     // of their states before the run
-	states  []byte                  // and those states after it
+	entries []cachedEntry           // the cached entries, by Call.Cached minus 1
+	bytes   int                     // the size of the entries' states before the run
+	states  []byte                  // the entries' encoded states after the run, concatenated
 
 	fired int // operator.fired before the run
 }
@@ -39,7 +41,7 @@ type run struct {
 type cachedEntry struct {
 	entry
 	before [entryWords]uint64
-	end    int // of its state in run.states
+	end    int // where the entry's state ends in run.states
 }
 
 // number returns Call.Cached for an entry of the open run, and whether its state is in the cache already.
@@ -53,7 +55,7 @@ func (r *run) number(e entry) (cached int, known bool) {
 	return len(r.entries), false
 }
 
-// makeCalls works through the agenda, and returns how many of its items the step has had room for.
+// makeCalls makes the calls of the agenda, and returns how many items it finished before the step was full.
 func (o *operator) makeCalls() (done int, err error) {
 	for done < len(o.agenda.slots) && !o.stopped && err == nil {
 		if o.run.cache != nil && len(o.agenda.entry(done).state()) > largeState && !o.agenda.isRefused(done) {
@@ -112,7 +114,7 @@ func (o *operator) tryRun(from int) (next, calls int, err error) {
 		if err != nil || r.failed || o.stopped || r.bytes > maxRunBytes || len(o.results.times) > maxRunCalls {
 			break
 		}
-		if calls > 0 && o.expiresNext(next) { // that deletes the stored state, which nothing could undo
+		if calls > 0 && o.expiresNext(next) { // expiry deletes the stored state, which undoRun could not restore
 			break
 		}
 		next, err = o.callNext(next)
@@ -120,7 +122,7 @@ func (o *operator) tryRun(from int) (next, calls int, err error) {
 	return next, calls, err
 }
 
-// encode fills r.states, and reports whether each can be encoded within the limit.
+// encode fills r.states, and reports whether every cached state can be encoded within MaxStateBytes.
 func (r *run) encode() bool {
 	r.states = r.states[:0]
 	for i := range r.entries {
@@ -134,6 +136,7 @@ func (r *run) encode() bool {
 	return true
 }
 
+// keepRun stores the encoded states of the open run, and closes the run.
 func (o *operator) keepRun() error {
 	r, start := &o.run, 0
 	defer r.close(false)
@@ -146,6 +149,7 @@ func (o *operator) keepRun() error {
 	return nil
 }
 
+// undoRun restores the timers and times of the run's entries, drops the run's results, and closes the run.
 func (o *operator) undoRun() {
 	r := &o.run
 	for _, e := range r.entries {

@@ -3,14 +3,14 @@ package keyed
 import "time"
 
 const (
-	// mostRowsPerCheck bounds how long a step lasts if the code turns slow.
+	// mostRowsPerCheck bounds how long a step lasts if the user's code becomes slow.
 	mostRowsPerCheck = 256
-	// cheapRows is the time between two checks below which they are a noticeable part of the work.
+	// cheapRows is the time between two checks below which the checks are a noticeable part of the work.
 	cheapRows = time.Millisecond
 )
 
-// rowChecks decides after which rows of a program's operator a step asks whether its epoch is full. Slow code needs
-// that often, and cheap code would spend a twentieth of its time on it.
+// rowChecks decides after which rows a step checks whether its epoch is full, if the Handler runs a user's code. Slow
+// code needs frequent checks, but fast code would spend a twentieth of its time on them.
 type rowChecks struct {
 	left int // rows until the next check
 	last time.Time

@@ -22,7 +22,8 @@ type results struct {
 	batch columnar.Batch
 }
 
-// extend describes the results of one call, up to a total of n.
+// extend records the key, time and trace context for the results of one call. n is the Handler's total number of
+// results.
 func (r *results) extend(n int, e entry, at int64, trace []byte) error {
 	r.key = e.table.Key(r.key[:0], e.slot)
 	for len(r.times) < n {

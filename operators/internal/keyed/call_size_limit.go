@@ -6,8 +6,9 @@ import (
 )
 
 // To find that a row takes a state beyond MaxStateBytes, all of that state must be decoded and encoded. A backlog for
-// such a key would hold up the pipeline for minutes. So once a nearly full key has failed some rows in an epoch, its
-// next rows are tried together, and all fail if the state ends up too large. A row that makes room still gets through.
+// such a key would hold up the pipeline for minutes. So once triedSingly rows of a nearly full key have failed in an
+// epoch, the key's next rows are tried together. If the state ends up too large, they are all refused: they become
+// error rows without further calls. A row that shrinks the state enough still succeeds.
 
 const (
 	nearlyFull  = MaxStateBytes / 8 * 7
@@ -16,7 +17,7 @@ const (
 
 var errFull = fmt.Errorf("the state of this key is at its limit of %d MiB, which this row and its neighbours would exceed", MaxStateBytes>>20)
 
-// tooLarge is the failure of a call that leaves so many bytes of state.
+// tooLarge is the failure of a call that leaves too large a state. Its value is that state's size in bytes.
 type tooLarge int
 
 func (n tooLarge) Error() string {
@@ -30,7 +31,8 @@ func checkSize(state []byte) error {
 	return nil
 }
 
-// refuseIfFull follows an item whose row has failed by itself. It may refuse further rows of its key.
+// refuseIfFull is called after the row of an item has failed outside a run. If the key's state is full, it may refuse
+// the key's next rows.
 func (o *operator) refuseIfFull(failed int, failure error) error {
 	a, e := &o.agenda, o.agenda.entry(failed)
 	if _, is := errors.AsType[tooLarge](failure); !is || o.run.cache == nil || len(e.state()) < nearlyFull {
@@ -40,7 +42,7 @@ func (o *operator) refuseIfFull(failed int, failure error) error {
 	if o.overflows[e.slot] < triedSingly {
 		return nil
 	}
-	var items []int // at most a multiple of those that have failed, since each may add much
+	var items []int // limited to a multiple of the rows that have failed, since each row may add much state
 	for i := failed + 1; i < len(a.slots) && a.timeOf(i) < o.due(e) && len(items) < 8*o.overflows[e.slot]; i++ {
 		if a.slots[i] == e.slot {
 			items = append(items, i)
@@ -60,7 +62,8 @@ func (o *operator) refuseIfFull(failed int, failure error) error {
 	return nil
 }
 
-// exceedingPrefix returns the items before one whose row makes room, or fails otherwise. Usually that is all of them.
+// exceedingPrefix returns, by binary search, the longest prefix of items for which wouldExceed is true. The prefix ends
+// before a row that shrinks the state or fails for another reason. Usually it is all of items.
 func (o *operator) exceedingPrefix(items []int) ([]int, error) {
 	least, most := 0, len(items)
 	for n := most; least < most; n = (least + most + 1) / 2 {

@@ -1,20 +1,24 @@
 // Package keyed runs a Handler on each key's rows and timers, merged in event-time order. It owns the key,
 // lateness, expiry and all state, so that a deterministic Handler is exact.
 //
-// Rows wait in a rowbuffer.Rows until the watermark has passed them. The engine's timers would fire before those
-// rows, so a key's timer is a word beside its state, and is looked at before each of its rows. Only keys
-// that get no row need the timer queue, which lists keys by the time at which to look at them again.
+// Rows wait in a rowbuffer.Rows until the watermark has passed them. The engine's timers would fire before those rows,
+// so a key's timer is a word beside its state, which is checked before each of the key's rows. Only keys that get no
+// row need the timer queue, which lists keys by the time at which to check them again.
 //
 // For each key:
 //
 //  1. Rows come by event time, then by source, partition and offset.
-//  2. The timer fires before the rows of its time. One that is set in the past fires next, at the present time.
+//  2. The timer fires before the rows of its time. A timer that is set in the past fires next, at the present time.
 //  3. State and timer are dropped Config.Expire after the last row: after a timer of that time, and before a row.
 //  4. A call that fails or panics is an error row and has no effect, except that a timer fires only once.
 //
 // Different keys are in no particular order.
 //
 // Without event time, rows do not wait and timers follow the clock, in place of rules 1 and 2; see timer_clock.go.
+//
+// The files call*.go invoke the Handler, state*.go store and migrate the keys' states, and timer*.go find the keys that
+// are due. The tests are in operators/typed and operators/builtin/internal/match, which use this package, and in engine
+// and engine/internal/lifecycle.
 package keyed
 
 import (
@@ -31,19 +35,19 @@ import (
 // Never is the time of a timer that is not set.
 const Never = columnar.MaxTime
 
-// MaxStateBytes limits the state of a key, which is logged by each epoch that changes it.
+// MaxStateBytes limits the state of a key, since each epoch that changes the state writes all of it to the changelog.
 const MaxStateBytes = 4 << 20
 
-// maxRepeats limits the timers in a row that nothing else would end: those that set themselves to the same
-// time, and those after the end of input if keys do not expire.
+// maxRepeats limits how often in succession a timer fires when nothing else would stop it: if it sets itself to the
+// same time, or if it fires after the end of input and keys do not expire.
 const maxRepeats = 1000
 
-// Call is what a Handler knows of a key, and may change.
+// Call holds a key's time, timer and state during one call of a Handler, which can change the timer and the state.
 type Call struct {
-	Time  int64  // of the row or timer; the event time of the call's results
+	Time  int64  // the time of the row or timer, and the event time of the call's results
 	Timer int64  // when to call Handler.Timer next, or Never
 	State []byte // empty if there is none. A Handler may replace it, but not write to it
-	// Cached, unless 0, numbers the key among those whose state a Cache keeps decoded.
+	// Cached, unless 0, is the number of the key among the keys whose states a Cache keeps decoded.
 	Cached int
 }
 
@@ -55,7 +59,7 @@ type Handler interface {
 	Row(c *Call, input int, row int32) error
 	Timer(c *Call) error
 
-	// Len returns the number of results, and Truncate drops those from n on.
+	// Len returns the number of results, and Truncate drops all but the first n.
 	Len() int
 	Truncate(n int)
 	// Emit appends the results' columns to b, which has their keys and times, and emits it.
@@ -64,12 +68,13 @@ type Handler interface {
 
 // Prefilterer is a Handler that has no use for some rows, which then need not be buffered.
 type Prefilterer interface {
-	// Prefilter returns the other rows of a batch that has just arrived.
+	// Prefilter returns the rows to keep from a batch that has just arrived.
 	Prefilter(b *columnar.Batch, out operators.Output) ([]int32, error)
 }
 
-// Cache is a Handler that can keep states decoded from one call to the next; see call_cached_run.go. The first call with some
-// Call.Cached has the next unused number, and is the only one that reads Call.State. None replaces it.
+// Cache is a Handler that can keep states decoded from one call to the next; see call_cached_run.go. The first call for
+// a key has the next unused number in Call.Cached, and only that call reads Call.State. No call with a number replaces
+// Call.State.
 type Cache interface {
 	// Encode returns a cached state as a call would have left it in Call.State. It is valid until the next call.
 	Encode(cached int) ([]byte, error)
@@ -77,7 +82,8 @@ type Cache interface {
 	Evict(undone bool)
 }
 
-// Cleaner is a Handler with timers that only delete state. The clock of a silent source need not fire those.
+// Cleaner is a Handler with some timers that only delete state. While the sources are idle, the engine need not advance
+// the watermark to fire such timers.
 type Cleaner interface {
 	// EachResult calls at with the times at which a key's timers have a result, if it gets no further row.
 	EachResult(state []byte, at func(t int64))
@@ -97,11 +103,11 @@ type Migrator interface {
 
 // Input describes an input of an operator.
 type Input struct {
-	Name     string           // "" for the only one
+	Name     string           // "" if the operator has only one input
 	Schema   *columnar.Schema // with the computed keys
 	By       verb.Key
 	Reads    []string // the columns that the Handler reads
-	Optional []string // those of them that it takes as null from rows that were buffered without them
+	Optional []string // the columns of Reads that may be null in rows that were buffered without them
 }
 
 // columns returns the columns that the operator needs.
@@ -119,7 +125,7 @@ type Config struct {
 	Lateness int64
 	Expire   int64 // 0 means never
 	ByClock  bool  // the input has no event time
-	NoTimers bool  // the Handler sets none
+	NoTimers bool  // the Handler sets no timers
 	Custom   bool  // the Handler runs a user's code
 	Caches   bool  // the Handler is a Cache
 	New      func(*operators.Context) (Handler, error)
@@ -170,7 +176,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 	return p, nil
 }
 
-// keyColumns returns the keys of the output, which are nullable if those of any input are.
+// keyColumns returns the key columns of the output. A column is nullable if it is nullable in any input.
 func (c Config) keyColumns() []columnar.Column {
 	keys := slices.Clone(c.Inputs[0].By.Columns)
 	for _, in := range c.Inputs {

@@ -20,15 +20,16 @@ const (
 	timerQueueSpace
 )
 
-// A step ends when the epoch is full, which it checks every few timers, or rows of a program's operator. Timers that change nothing never fill
-// an epoch, so their number is limited too.
+// A step is the work of one call from the engine. It ends when the epoch is full, which the operator checks every
+// timersPerCheck timers, and every few rows if the Handler runs a user's code. Timers that change nothing never fill an
+// epoch, so timersPerStep limits their number too.
 const (
 	timersPerCheck = 16
 	timersPerStep  = 1 << 20
 )
 
-// operator is one instance. Between its calls every entry is in the timer queue no later than it is due, and between
-// epochs every entry has state or a timer.
+// operator is one instance of a keyed operator. Between the engine's calls, the timer queue lists every entry at or
+// before the time at which it is due. Between epochs, every entry has state or a timer.
 type operator struct {
 	verb.NoHooks
 	config  Config
@@ -43,14 +44,14 @@ type operator struct {
 	clock      clock
 	agenda     agenda
 	run        run
-	overflows  map[statestore.Slot]int // the open epoch's rows that full keys have failed
+	overflows  map[statestore.Slot]int // by nearly full key: how many of its rows have failed in the open epoch
 
 	// These describe the running step.
 	out     operators.Output
 	ended   bool // the input has ended
-	fired   int  // timers
+	fired   int  // the number of timers that have fired
 	stopped bool // the step is over
-	rapid   bool // the last watermark has fired rapidTimers
+	rapid   bool // a timer has set itself again within rapidTimers
 
 	call      Call
 	calls     gocall.Counter
@@ -149,8 +150,8 @@ func (o *operator) FlushEpoch(out operators.Output) (unfinished error) {
 	return cmp.Or(o.timerQueue.flush(), unfinished)
 }
 
-// deliver hands sorted rows to the handler, each after the timers before it. It returns how many rows
-// the step has had room for.
+// deliver passes sorted rows to the Handler, each after its key's earlier timers. It returns how many rows it delivered
+// before the step was full.
 func (o *operator) deliver(b *columnar.Batch) (n int, err error) {
 	o.all = statekey.Iota(o.all, b.Rows)
 	rows := o.all[:b.Rows]
@@ -172,7 +173,8 @@ func (o *operator) upsert(b *columnar.Batch, rows []int32) error {
 	return o.entries.At(0).Upsert((*statestore.Keys)(b.Keys), rows, o.slots)
 }
 
-// advanceDueKeys advances a page of the keys that the timer queue lists up to t.
+// advanceDueKeys fires the timers of a page of the keys that the timer queue lists up to t, and expires the keys that
+// are due.
 func (o *operator) advanceDueKeys(t int64) error {
 	found, err := o.timerQueue.next(t)
 	if err != nil {
@@ -193,6 +195,7 @@ func (o *operator) advanceDueKeys(t int64) error {
 	return err
 }
 
+// expiry returns the time at which a key expires, or Never.
 func (o *operator) expiry(e entry) int64 {
 	if o.config.Expire == 0 {
 		return Never
@@ -200,7 +203,7 @@ func (o *operator) expiry(e entry) int64 {
 	return e.last() + o.config.Expire
 }
 
-// due returns the time at which something happens to a key that gets no row.
+// due returns the time at which a key's timer fires or the key expires, if the key gets no further row.
 func (o *operator) due(e entry) int64 {
 	if e.empty() {
 		return Never

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// inputColumn says of which input a buffered row is, if there are several. No column of a user begins like this.
+// inputColumn holds the index of a buffered row's input, if there are several inputs. No user's column has a name that
+// begins like this.
 const inputColumn = "= input"
 
 // rowLayout is the schema of buffered rows. All inputs share one buffer, which merges them by event time. They share
@@ -73,7 +74,7 @@ func (l *rowLayout) add(in Input) {
 type waitingRows struct {
 	*rowbuffer.Rows
 	*rowLayout
-	fillers [][]*columnar.Buffer // by input and by column of schema: the values of those that the input lacks
+	fillers [][]*columnar.Buffer // by input and by column of schema: the values for a column that the input lacks
 	views   []columnar.Batch     // by input
 	cols    []arrow.Array
 }
@@ -119,7 +120,8 @@ func (w *waitingRows) filler(input, column, n int) arrow.Array {
 	return values.Array()
 }
 
-// separate returns released rows with the schema of each input, and the input of each row unless there is only one.
+// separate returns a view of the released rows with the schema of each input. If there are several inputs, it also
+// returns the input of each row.
 func (w *waitingRows) separate(b *columnar.Batch) (views []columnar.Batch, inputs []int64) {
 	for input, in := range w.inputs {
 		view := &w.views[input]

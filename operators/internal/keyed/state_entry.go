@@ -5,14 +5,14 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// The words of a key's row in state. Each is coded so that a new row has zeros.
+// The words of a key's row in state. Each word is encoded so that zero is its initial value.
 const (
 	timerWord   = iota
 	listedWord  // the time under which the timer queue has the key
-	lastWord    // the time of its latest row
+	lastWord    // the time of the key's latest row
 	repeatsWord // see maxRepeats
 	formatWord  // the hash of the state's format; see Migrator
-	stateWord   // a blob
+	stateWord   // the blob with the Handler's state
 	entryWords
 )
 

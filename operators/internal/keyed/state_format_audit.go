@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// AuditFormats makes the engine check, before a run and in a plan, that a program which has dropped or replaced its
-// migration leaves no key behind. The state's layout cannot tell: it changes when a migration begins.
+// AuditFormats makes the engine check, before a run and in a plan, that no key still has a format that the program
+// cannot read, because the program has dropped or replaced its migration. The state layout cannot show that, since it
+// changes when a migration begins and not when it ends.
 func AuditFormats(p *operators.Plan, m Migrator) {
 	holds := p.Holds
 	p.Holds = func(wanted [][]string) operators.HeldRows {
@@ -25,7 +26,7 @@ type formatAudit struct {
 	operators.HeldRows
 	filler     contract.NullFiller
 	migrator   Migrator
-	unreadable map[int32]string // a format of each state partition that has such a one
+	unreadable map[int32]string // by state partition: a stored format that the program cannot read
 }
 
 func (a *formatAudit) Columns() string { return a.HeldRows.Columns() + a.migrator.MigratesFrom() }

@@ -16,19 +16,20 @@ import (
 
 // formats lets the state of a Migrator outlive a change of its format or of Config.Expire.
 //
-// A key's state is converted when a call needs it. That alone would require every migration for as long as one
-// key is idle. So a sweep also visits all keys, some at the end of each epoch, and puts them in the timer queue if
-// they now expire. Each state partition has a record of what its entries may be like:
+// A key's state is converted when a call needs it. With only that, a program would have to keep a migration for as long
+// as any key is idle. So a sweep also visits all keys, some at the end of each epoch. It converts their states, and
+// puts them in the timer queue if they now expire. Each state partition has a record of the Config.Expire and the
+// formats that its entries may have:
 //
 //	expire     varint; -1 if a sweep is needed, also because the end of input has taken keys off the timer queue
 //	formats    each with its length, as uvarint
 type formats struct {
 	migrator Migrator
-	present  uint64            // the hash of its format
+	present  uint64            // the hash of the migrator's format
 	known    map[uint64]string // the formats that entries may have, by hash
 
 	sweeping bool
-	from     []byte // the sweep's next key; it begins again in a new instance
+	from     []byte // the sweep's next key; a new instance restarts the sweep
 	progress contract.Migration
 	cursor   statestore.Cursor
 }
@@ -37,9 +38,11 @@ var formatsKey = []byte("formats")
 
 const finishMigration = "run the previous program until `millrace pipeline status` says that the state is migrated"
 
-// sweepPages limits an epoch's part of a sweep, if that finds too little to fill the epoch.
+// sweepPages limits the pages that a sweep visits in one epoch, in case it changes too little to fill the epoch.
 const sweepPages = 64
 
+// loadFormats reads the record of each state partition, and decides whether a sweep is needed. It fails if the Handler
+// cannot read a stored format.
 func (o *operator) loadFormats() error {
 	f := &o.formats
 	if f.migrator, _ = o.handler.(Migrator); f.migrator == nil {
@@ -148,6 +151,7 @@ func (o *operator) sweep() error {
 	return o.endSweep()
 }
 
+// sweepPage migrates and reschedules the entries of a page that need it. theirs holds the slots of the page.
 func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.Slot) error {
 	o.formats.progress.Visited += int64(len(theirs))
 	theirs = slices.DeleteFunc(theirs, func(slot statestore.Slot) bool {

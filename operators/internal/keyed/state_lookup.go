@@ -68,7 +68,7 @@ func (r stateReader) ListKeys(partition int32, from []byte, limit int) (keys [][
 	return verb.LeastKeys(partition, from, limit, r.entries)
 }
 
-// emit emits the row of an entry, unless that has only a timer.
+// emit emits the row of an entry, unless the entry has only a timer.
 func (r stateReader) emit(key []byte, e entry, out operators.Output) error {
 	state, err := r.formats.stateOf(e)
 	if err != nil || len(state) == 0 {

@@ -9,17 +9,18 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// clock has the times of an operator whose input has no event time.
+// clock holds the processing times of an operator whose input has no event time.
 //
 //  1. A row is handled at once, at its time of arrival. So a timer that it sets is never early.
-//  2. Timers fire and keys expire at the end of an epoch, by the clock that the epoch commits. That does not overtake
+//  2. Timers fire and keys expire at the end of an epoch, by the clock that the epoch commits. That clock never overtakes
 //     unread input, so a row that came in time cancels its timer even if it has waited in a backlog.
 type clock struct {
 	arrival   int64
 	committed int64
 }
 
-// timersSoon is longer than an epoch without output lasts. The engine learns of later timers in time.
+// timersSoon is longer than an epoch without output lasts. So the engine learns of timers beyond it in time, through
+// NextChange.
 const timersSoon = int64(2 * time.Second / time.Microsecond)
 
 // SetArrival implements contract.Callbacks.
@@ -39,7 +40,7 @@ func (o *operator) EmitsAtBarrier() bool {
 	return o.config.ByClock && o.timerQueue.recent.due(o.clock.arrival+timersSoon)
 }
 
-// processAtOnce is Process without event time.
+// processAtOnce is Process for an input without event time. It passes the rows to the Handler without buffering them.
 func (o *operator) processAtOnce(input int, b *columnar.Batch, out operators.Output) error {
 	if err := o.drain(out); err != nil {
 		return err
@@ -67,7 +68,8 @@ func (o *operator) advanceByClock(out operators.Output) error {
 	return o.advance(o.clock.committed, out)
 }
 
-// drain delivers the rows that were waiting when an edit removed the event time. They must precede all others, so it takes no steps.
+// drain delivers the rows that were buffered when an edit removed the event time. They must precede all other rows, so
+// drain does not stop when the epoch is full.
 func (o *operator) drain(out operators.Output) error {
 	for o.waiting.Earliest() != Never {
 		o.beginStep(out)

@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// rapidTimers is the interval up to which timers that set each other would fall behind the clock, if each
-// had to be found by a search of its own.
+// rapidTimers is the longest interval at which a timer that sets itself again counts as rapid. Such timers would fall
+// behind the clock if the engine needed a search for each firing, so SearchDue then reports all times from the timer
+// on.
 const rapidTimers = int64(2 * time.Second / time.Microsecond)
 
 // NextDue implements operators.Forecaster.
@@ -34,7 +35,7 @@ func (o *operator) SearchDue(s *forecast.Search) error {
 	cleaner, cleans := o.handler.(Cleaner)
 	return statekey.SearchListed(s, o.timerQueue.items.At(0), entries, lateness, func(slot statestore.Slot) {
 		switch e := entryAt(entries, slot); {
-		case e.timer() > o.expiry(e): // it never fires
+		case e.timer() > o.expiry(e): // the key expires before its timer fires
 		case cleans:
 			cleaner.EachResult(e.state(), func(t int64) { s.Add(verb.DueAt(t, lateness)) })
 		case o.rapid:

@@ -2,13 +2,13 @@ package keyed
 
 import "github.com/millrace/millrace/statestore"
 
-// listing is the time at which to look at an entry of the open epoch.
+// listing is an item of the timer queue's heap: an entry of the open epoch, and the time at which to check it.
 type listing struct {
 	at   int64
 	slot statestore.Slot
 }
 
-// listings is a heap with the earliest first. Package heap would allocate for each of them.
+// listings is a min-heap by time. Package container/heap would allocate for each listing.
 type listings []listing
 
 // due reports whether a listing is at t or before.

@@ -9,16 +9,17 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// timerQueue finds the entries that are listed up to a time. It may also find others, which is harmless.
+// timerQueue finds the entries that are listed up to a time. An entry is listed at the time at which the operator must
+// check its timer and expiry. The queue may also return other entries, which is harmless.
 //
 // In state it is a sorted table of items: an entry's listed time, in 8 bytes, and its key. A timeout moves with every
-// row, and moving an item costs several times as much as all else that a row does. So items move seldom:
+// row, and moving an item costs several times as much as all other work for a row. So items move seldom:
 //
 //  1. An entry stays listed too early if it becomes due later. It is listed again when that time comes.
 //  2. During an epoch, new listings are only in a heap. The table gets the net change at its end.
 type timerQueue struct {
 	entries, items *statestore.Tables
-	unread         []byte // the least item that next has not returned, or less; empty if there is none
+	unread         []byte // at or below the least item that next has not returned; empty if there is none
 	recent         listings
 
 	slots          []statestore.Slot
@@ -103,7 +104,8 @@ func (a *timerQueue) seek(from []byte) error {
 	return a.cursor.Err()
 }
 
-// flush ends an epoch: it removes the entries that are empty, and moves the items of those that have changed.
+// flush ends an epoch: it removes the entries that are empty, and moves the items of the entries whose listed time has
+// changed.
 func (a *timerQueue) flush() error {
 	table := a.entries.At(0)
 	a.clearHeap(table)
@@ -135,7 +137,7 @@ func (a *timerQueue) flush() error {
 	return removeAll(table, a.slots)
 }
 
-// move notes the change of an entry's item.
+// move queues the removal of an entry's item at the time from, and the insertion of its new item, if the times differ.
 func (a *timerQueue) move(e entry, from int64) {
 	to, partition := e.listed(), e.table.Partition(e.slot)
 	if from != to && from != Never {
@@ -146,7 +148,8 @@ func (a *timerQueue) move(e entry, from int64) {
 	}
 }
 
-// clearHeap empties the heap, and makes its listings unread items.
+// clearHeap empties the heap at the end of an epoch. It lowers a.unread so that next finds the heap's listings in the
+// table.
 func (a *timerQueue) clearHeap(table *statestore.Table) {
 	for _, l := range a.recent {
 		if a.itemDue(l.at - 1) {

@@ -1,6 +1,3 @@
-// Package aggregate implements the verb aggregate, as three operators: aggregate for event-time windows,
-// trailing for a window per row, and totals for a table without windows. Package aggfunc has the
-// functions, and package window assigns rows to windows. The verb over is here too, since it has the same `compute`.
 package aggregate
 
 import (
@@ -26,14 +23,14 @@ const (
 	windowEnd   = "window_end"
 )
 
-// State versions of aggregate. Add one when the encoding changes under the same layout.
+// State versions of the windowed aggregate. Add a version when the encoding changes under the same layout.
 const (
 	windowsVersion   = 1 // a table per window
 	panesVersion     = 2 // hopping windows use panes; per-window tables are still read
-	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
+	histogramVersion = 3 // percentiles have adaptive histograms; fixed histograms are still read
 	carriedVersion   = 4 // sessions keep the elements of earlier panes in one namespace
 	undoVersion      = 5 // tumbling windows do not store the early results that they emitted
-	stepsVersion     = 6 // windows close in steps, and store how far they are
+	stepsVersion     = 6 // windows close in steps, and store their progress
 	sharedVersion    = 7 // distinct counts share sets; only an aggregate that has such sets gets this version
 )
 
@@ -76,6 +73,7 @@ func withFunctions(doc string) string {
 	return strings.Replace(doc, "<!-- functions -->\n", list.String(), 1)
 }
 
+// planAggregate plans the verb aggregate. Its `window` selects the operator: trailing, totals or aggregate.
 func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	if window.IsTrailing(c.Get("window")) {
@@ -134,7 +132,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		plan.StateVersion = sharedVersion
 	}
 	if f != nil {
-		plan.Timing.Reach = 0 // it carries keys from window to window
+		plan.Timing.Reach = 0 // fill carries keys from window to window
 	}
 	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
 		a := newPaneFiller(w, compute)
@@ -152,7 +150,8 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	return plan, err
 }
 
-// finish adds the stages around the operator to its plan.
+// finish adds two stages to the operator's plan where they are needed: the computed keys before the operator, and the
+// expressions around the calls after it.
 func (c *computation) finish(r *verb.Reader, by verb.Key, plan *operators.Plan) (*operators.Plan, error) {
 	for _, e := range by.Replaced {
 		if slices.Contains(verb.ColumnsOf(r.Schema, c.programs), e.Key) {

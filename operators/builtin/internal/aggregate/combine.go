@@ -10,12 +10,17 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// combining returns how an aggregate combines, or nil if a call cannot. newFiller returns an
-// instance of the operator that only fills its groups, and the tables that hold them once it is open.
+// This file implements local pre-aggregation: a task aggregates its rows before the exchange, and sends one partial
+// result per group and window.
+
+// combining returns the plan for pre-aggregation, or nil if a call needs the rows themselves. newFiller returns an
+// instance of the operator that only accumulates, and the tables that hold its groups once it is open.
 func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
-	// Older workers know no partials with elements. They run together with this one unless it shares a set.
+	// Workers of older releases cannot decode partials with elements, and can run beside this worker unless the
+	// aggregate has a shared set. So only such an aggregate sends elements to other workers.
 	travels := c.elements == 0 || c.sharedSets > 0
-	// On one worker a program's function has always got a file's rows in order, which decides how floats round.
+	// On one worker, a user-defined function has always received a file's rows in order, which decides how floats
+	// round.
 	custom := slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Custom })
 	scope := operators.AnyWorkers
 	switch {
@@ -39,7 +44,8 @@ func (c *computation) combining(by []columnar.Column, newFiller func() (operator
 	}
 }
 
-// needsRows reports whether a call cannot take partials. Only the distinct counts of a stream take elements.
+// needsRows reports whether a call cannot merge partials. Among the calls with elements, only a count_distinct over a
+// stream can merge them.
 func (c *computation) needsRows(k call) bool {
 	return k.plan.KeepsValues || k.plan.InOrder || k.plan.Elements && (k.distinctArg == "" || c.multisets)
 }
@@ -60,7 +66,7 @@ type combiner struct {
 	buffer []byte
 }
 
-// Add implements operators.Combiner. It leaves the rows that fail, so that the operator reports them.
+// Add implements operators.Combiner. It returns the rows that fail, so that the operator gets and reports them.
 func (m *combiner) Add(b *columnar.Batch) ([]int32, error) {
 	m.failed.rows = m.failed.rows[:0]
 	err := m.filler.Process(0, b, &m.failed)
@@ -125,7 +131,7 @@ func (m *combiner) send(emit func(*columnar.Batch) error) error {
 	return err
 }
 
-// failedRows is the output of an operator that only fills its groups, and so emits nothing.
+// failedRows is an output that only collects the indexes of failed rows. It serves code that emits nothing.
 type failedRows struct {
 	operators.Output
 	rows []int32

@@ -15,7 +15,7 @@ import (
 //	calls    uvarint; see aggfunc.Element
 //	value    its length as a uvarint, and its bytes
 //
-// A table has the elements of all groups in no order, so those of a group form a linked list of runs.
+// A table holds the elements of all groups in no order, so the elements of one group form a linked list of runs.
 type elementWriter struct {
 	encoded []byte
 	runs    []elementRun
@@ -28,10 +28,10 @@ type elementWriter struct {
 // elementRun is a part of elementWriter.encoded that belongs to one group.
 type elementRun struct {
 	from, to int
-	previous int // like elementWriter.last
+	previous int // the group's previous run, counted from 1; 0 for none
 }
 
-// encode replaces the elements with those of a window.
+// encode encodes the elements of a window. It overwrites the previous window's encoding.
 func (w *elementWriter) encode(c *computation, tables *windowTables, label int64) {
 	w.encoded, w.runs = w.encoded[:0], w.runs[:0]
 	clear(w.last)
@@ -89,7 +89,7 @@ func (l *elementLists) reset(sets int) {
 	}
 }
 
-// decode adds the elements of the partial with the given index in Input.Rows. They refer to src.
+// decode adds the elements of the partial with the given index in Input.Rows. Their values point into src.
 func (l elementLists) decode(src []byte, row int) error {
 	for len(src) > 0 {
 		set := int(src[0])

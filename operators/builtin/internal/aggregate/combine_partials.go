@@ -39,7 +39,7 @@ func appendPartial(dst []byte, l statestore.Layout, t *statestore.Table, s state
 	return dst
 }
 
-// readPartial sets a group without blobs to what appendPartial wrote, and returns the rest of src.
+// readPartial decodes the output of appendPartial into a group whose blobs are unset, and returns the rest of src.
 func readPartial(src []byte, l statestore.Layout, t *statestore.Table, s statestore.Slot) ([]byte, error) {
 	words := t.Words()[s:][:l.Words-l.Blobs]
 	for i := range words {
@@ -90,8 +90,8 @@ func (r *partialReader) byWindow(b *columnar.Batch) []window.Group {
 	return r.windows
 }
 
-// merge adds the partials at p.Rows to the calls' state in their groups. It returns the pairs of groups, for
-// the words that belong to no call. They are valid until the next call.
+// merge merges the partials at p.Rows into the calls' state in their groups. It returns the pairs of groups, so that
+// the caller can merge the reserved words. The pairs are valid until the next call.
 func (r *partialReader) merge(c *computation, accs []aggfunc.Accumulator, p *aggfunc.Input) (*aggfunc.Merge, error) {
 	if err := r.read(c, p); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (r *partialReader) read(c *computation, p *aggfunc.Input) error {
 	return nil
 }
 
-// reserve provides at least that many groups without blobs in r.slots.
+// reserve makes r.slots hold at least the given number of scratch groups, with their blobs unset.
 func (r *partialReader) reserve(l statestore.Layout, groups int) (err error) {
 	if r.decoded == nil {
 		if r.decoded, err = statestore.NewScratch(1).Tables(rowSpace, l); err != nil {

@@ -23,31 +23,32 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// State spaces of an aggregate. The element spaces follow that of the groups.
+// State spaces of an aggregate. The spaces of the elements follow the space of their groups.
 const (
-	rowSpace     = 0  // of windows
-	paneSpace    = 64 // of panes
+	rowSpace     = 0  // the groups of windows
+	paneSpace    = 64 // the groups of panes
 	elementSpace = 1  // offset of the first element space
 )
 
-// computation is the `compute` mapping, planned.
+// computation is the planned `compute` mapping: the calls of aggregate functions, the programs that compute their
+// arguments, and the place of each call's state in a group. All instances of an operator share one computation.
 type computation struct {
 	editable
 	input    *columnar.Schema
-	columns  []columnar.Column // by call
+	columns  []columnar.Column // the result column of each call
 	entries  []*entry          // nil if each entry is one call
 	programs []*expr.Program   // distinct argument expressions
 	// explained has a note per program.
 	explained  []operators.Note
 	calls      []call
 	layout     statestore.Layout
-	key        []columnar.Kind // of the groups
+	key        []columnar.Kind // the types of the grouping key
 	elements   int             // the number of tables of elements
 	multisets  bool            // elements have row counts; see aggfunc.Multiset
-	exact      bool            // percentiles are; see question.ExactPercentiles
-	windowless bool            // it belongs to totals
-	forOver    bool            // it belongs to over
-	// sharedSets is how many of the tables of elements, the last ones, belong to several calls; see shareSets.
+	exact      bool            // percentiles are exact; see question.ExactPercentiles
+	windowless bool            // the operator is totals
+	forOver    bool            // the operator is over
+	// sharedSets is the number of tables of elements that belong to several calls. They come last; see shareSets.
 	sharedSets int
 	// reserved is the number of leading words of a group that belong to no call.
 	reserved int
@@ -56,17 +57,17 @@ type computation struct {
 	mayFail     bool
 	// positions is set if a call breaks ties by source position.
 	positions          bool
-	descriptions       []string // what each column is, for the state's layout
+	descriptions       []string // the text of each call in the state layout
 	warnings           spec.Errors
 	emptyRow           bool     // there is a result for no input; see totals_empty_row.go
-	triedArguments     []string // the arguments of the last call that are null where they fail; see compute_try.go
-	entryCombinesCalls bool     // the entry that is being planned has different calls; see edit_late_calls.go
+	triedArguments     []string // the last call's arguments that try() makes null; see compute_try.go
+	entryCombinesCalls bool     // the entry being planned has several distinct calls; see edit_late_calls.go
 	late               operator.LateCalls
-	flags              []string // the columns that waiting rows have for the late calls; see edit_late_calls.go
-	masks              []uint32 // the words of the masked calls
+	flags              []string // the flag columns of buffered rows; see edit_late_calls.go
+	masks              []uint32 // the index of each masked call's mask word
 	// definitions has a text for each entry; see operator.Definer.
 	definitions map[string]string
-	// validating is set once a call has failed on a row; see validators.
+	// validating is set once a call has failed on a row, and from the start over a table; see validators.
 	validating atomic.Bool
 }
 
@@ -75,35 +76,36 @@ func (c *computation) hasHistograms() bool {
 	return slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Shared == aggfunc.SharedValues })
 }
 
-// call is one computed column.
+// call is one call of an aggregate function. It gives one column of the operator's output.
 type call struct {
 	function *aggfunc.Function
 	pos      spec.Pos
 	plan     *aggfunc.Plan
 	location aggfunc.Location
 	args     []int // indexes into programs
-	arg, by  int   // the first two of them; -1 for none
+	arg, by  int   // the first two arguments, as indexes into programs; -1 for none
 	position positionalArgs
-	distance int // of previous and next, in rows
+	distance int // how many rows away previous() or next() reads
 	// distinctArg is the argument of a count_distinct with its type, as in the state's layout; else empty.
 	distinctArg string
 	// conditional is set if the call has a `where`.
 	conditional bool
 	// shared is set if an earlier call maintains this call's state.
 	shared bool
-	// tried is set if a result that fails is null.
+	// tried is set if the call stands inside try(), so that a result that fails is null.
 	tried bool
-	// skipsRows is set if its result can be null although its group has rows.
+	// skipsRows is set if the call's result can be null although its group has rows.
 	skipsRows bool
-	// set is the table of elements that it shares with others, and bit its bit there; bit is 0 if it shares none.
+	// set is the table of elements that the call shares with other calls, and bit marks the call's elements in that
+	// table. bit is 0 if the call shares no set.
 	set int
 	bit uint64
 
 	id, definition string // see identify
 	late           operator.LateRule
 	flag           int    // of a late call: its index in computation.flags
-	masked         bool   // its groups have a mask
-	mask           uint32 // the word, if it is masked
+	masked         bool   // each group has a mask word for this call
+	mask           uint32 // the index of the mask word, if masked is set
 }
 
 func newCall(f *aggfunc.Function, pos spec.Pos, plan *aggfunc.Plan, args []aggfunc.Argument) call {
@@ -140,8 +142,8 @@ func newComputation(r *verb.Reader, by []columnar.Column, w window.Assigner, f *
 	return c
 }
 
-// planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
-// returns nil if the mapping has errors.
+// planCompute plans the `compute` mapping for rows that are grouped by a key and by windows. It returns nil if the
+// mapping has errors.
 func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
 	c := newComputation(r, by, w, f)
 	v, before := r.Get("compute"), r.ErrorCount()
@@ -237,7 +239,7 @@ func argumentCount(n int) string {
 	return [...]string{"no argument", "one argument", "two arguments"}[n]
 }
 
-// arguments compiles a call's arguments. Where a condition is not true they are null and
+// arguments compiles a call's arguments. In rows where the call's `where` is not true, the arguments are null and are
 // not evaluated. All functions skip nulls, so they need not know about conditions.
 func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args []aggfunc.Argument, err error) {
 	args = slices.Repeat([]aggfunc.Argument{{Program: -1}}, max(f.MaxArgs(), 2))
@@ -249,7 +251,7 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 	for i, a := range parsed.Args {
 		args[i].Text = a.Text
 		if i == 1 && f.TakesConstant() {
-			break // a number
+			break // the second argument is a constant number
 		}
 		opts := verb.Options(v)
 		opts.Objects = i == 0 && f.TakesObject()
@@ -371,7 +373,7 @@ func (c *computation) usesTableForm(f *aggfunc.Plan) bool {
 // withoutWindow switches calls to the forms that they have in totals.
 func (c *computation) withoutWindow(ofTable, final bool) {
 	c.windowless, c.multisets = true, ofTable
-	c.validating.Store(ofTable) // a retraction must fail if its row did, also in an earlier run
+	c.validating.Store(ofTable) // a retraction must fail if its row failed, even in an earlier run
 	for i := range c.calls {
 		if f := c.calls[i].plan; c.usesTableForm(f) {
 			c.calls[i].plan = f.OverTable

@@ -21,8 +21,8 @@ func (c *computation) accumulators() []aggfunc.Accumulator {
 	return accs
 }
 
-// splitDistinct returns the accumulators that keep elements, by the index of these, and a copy of accs
-// with nil in their place.
+// splitDistinct returns the accumulators of count_distinct, in the order of their tables of elements, and a copy of
+// accs with nil in their place.
 func splitDistinct(accs []aggfunc.Accumulator) (distinct []*aggfunc.Distinct, others []aggfunc.Accumulator) {
 	others = slices.Clone(accs)
 	for i, acc := range accs {
@@ -33,8 +33,8 @@ func splitDistinct(accs []aggfunc.Accumulator) (distinct []*aggfunc.Distinct, ot
 	return distinct, others
 }
 
-// addTo adds p's rows to all accumulators that are not nil; values holds the results of c.programs, and then
-// the flags if the rows have waited.
+// addTo adds p's rows to all accumulators that are not nil. values holds the results of c.programs, followed by the
+// flags of late calls if the rows were buffered.
 func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
 	if flags := values[len(c.programs):]; len(flags) > 0 {
 		c.maskLacking(p, flags)

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// define returns a text for each entry that does not depend on how its calls are spelled.
+// define returns a normalized text for each entry, which does not depend on how the entry's calls are spelled.
 func define(entries []*entry, schema *columnar.Schema) map[string]string {
 	texts := map[string]string{}
 	for _, e := range entries {
@@ -21,7 +21,8 @@ func define(entries []*entry, schema *columnar.Schema) map[string]string {
 	return texts
 }
 
-// Definitions implements operator.Definer. It adds the rules of late calls, which decide their values too.
+// Definitions implements operator.Definer. It appends the rule of each late call, since the rule also decides an
+// entry's values.
 func (c *computation) Definitions() map[string]string {
 	texts := maps.Clone(c.definitions)
 	for _, call := range c.Calls() {

@@ -17,13 +17,13 @@ import (
 
 // entry is an entry of `compute`: an aggregate call, or an expression around any number of them.
 //
-// The operator knows only calls. If each entry is one, it emits their results under the entries' names.
-// Otherwise it names them after the calls, and a stateless stage behind it computes the entries. So state
-// does not depend on what surrounds the calls, and no kind of window has to know about it.
+// The operator knows only calls. If each entry is a single call, the operator emits the results under the entries'
+// names. Otherwise it names its columns after the calls, and a stateless stage after it computes the entries. So state
+// does not depend on the expressions around the calls, and no kind of window has to know about them.
 type entry struct {
 	spec.Entry
 	calls   []*expr.Call
-	err     error                 // why the calls are unknown
+	err     error                 // why the expression could not be split into calls
 	results map[*expr.Call]string // the column of each call
 }
 
@@ -60,7 +60,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 	}
 	markUntried(entries, identities)
 	columns, failures := map[string]string{}, map[string][]string{} // by identity
-	accepted := map[string]bool{}                                   // likewise, of the accepted calls: c.combined as they were first added
+	accepted := map[string]bool{}                                   // by identity of an accepted late call: c.entryCombinesCalls when it was first added
 	for _, e := range entries {
 		r.Add(e.err)
 		// Sorted, so that an expression can be rearranged without a change to the state's layout.
@@ -112,7 +112,7 @@ func identity(call *expr.Call, v spec.Value, schema *columnar.Schema) string {
 	return text
 }
 
-// freeName returns name, changed if schema has such a column.
+// freeName returns name, with as many apostrophes appended as make it differ from the columns of schema.
 func freeName(name string, schema *columnar.Schema) string {
 	for schema.Find(name) != nil {
 		name += "'"
@@ -120,8 +120,8 @@ func freeName(name string, schema *columnar.Schema) string {
 	return name
 }
 
-// aggregateCalls returns the calls of aggregate functions in an expression. Some names, such as max and
-// sum, are also functions of expressions, so the arguments decide.
+// aggregateCalls returns the calls of aggregate functions in an expression. Some names, such as max and sum, also name
+// scalar functions, so the arguments decide.
 func aggregateCalls(v spec.Value, schema *columnar.Schema) ([]*expr.Call, error) {
 	all, err := expr.Calls(v.Text, func(name string) bool { _, ok := function(name); return ok })
 	if err != nil {
@@ -154,13 +154,13 @@ func isOwnScalar(name string) bool {
 	return slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == name && f.Category == "program" })
 }
 
-// alsoScalar reports whether a call has the form of one to a function of expressions.
+// alsoScalar reports whether a call could be a call of a scalar function of the same name.
 func alsoScalar(call *expr.Call) bool {
 	return len(call.Args) > 0 && call.Where.Text == "" && isScalar(call.Name)
 }
 
-// hasScalarArity reports whether a call has more arguments than the aggregate function, and the function of
-// expressions may take them.
+// hasScalarArity reports whether a call has more arguments than the aggregate function accepts, and the scalar function
+// of that name may accept them.
 func hasScalarArity(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
 	fails := func(text string) bool {
 		_, err := expr.Compile(text, schema, verb.Options(v))
@@ -170,13 +170,14 @@ func hasScalarArity(call *expr.Call, v spec.Value, schema *columnar.Schema) bool
 	return len(call.Args) > f.MaxArgs() && (!fails(textOf(call, v)) || slices.ContainsFunc(call.Args, func(a expr.Arg) bool { return fails(a.Text) }))
 }
 
-// wrapsCollect reports whether a call's arguments contain one of the later calls that collects a list.
+// wrapsCollect reports whether a call's arguments contain a call that collects a list. later holds the calls that begin
+// after this call.
 func wrapsCollect(call *expr.Call, later []*expr.Call) bool {
 	return slices.ContainsFunc(later, func(c *expr.Call) bool { return c.From < call.To && strings.HasPrefix(c.Name, "collect") })
 }
 
-// mayBeList reports whether an argument is not known to be a single value. One inside a closure
-// does not compile by itself.
+// mayBeList reports whether an argument may be a list. That includes an argument inside a closure, which does not
+// compile by itself.
 func mayBeList(a expr.Arg, v spec.Value, schema *columnar.Schema) bool {
 	p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid)
 	return err != nil || p.Type().Nested()

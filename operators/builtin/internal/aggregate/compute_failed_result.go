@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// failedResult adds a result's group to the cause of its failure, since it has no position in a source that
-// would tell it from the others. group has the columns of b that identify it.
+// failedResult adds the key and window of a result to the cause of its failure, since a result has no position in a
+// source that would identify it. group lists the columns of b that hold them.
 func failedResult(b *columnar.Batch, row int32, group []columnar.Column, cause error) error {
 	var parts []string
 	for _, c := range group {

@@ -15,7 +15,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// These return a value of another row of the key. They are relative to a row, so only trailing windows and over have them.
+// The neighbor functions return a value from another row of the same key. They are relative to a row, so only trailing
+// windows and the verb over have them.
 var (
 	previousFunction = &aggfunc.Function{Name: "previous"}
 	nextFunction     = &aggfunc.Function{Name: "next"}
@@ -24,7 +25,7 @@ var (
 // maxDistance limits how many rows away a neighbor can be. The cost of each row grows with it.
 const maxDistance = 1000
 
-// function finds a function of `compute` by name. A program's own comes first.
+// function finds a function of `compute` by name. A function that the user's program registers takes precedence.
 func function(name string) (*aggfunc.Function, bool) {
 	f, ok := aggfunc.Lookup(name)
 	if (!ok || f.Fallback) && isOwnScalar(name) { // a program's function wins over a newer aggregate
@@ -43,7 +44,7 @@ func function(name string) (*aggfunc.Function, bool) {
 
 func isNeighbor(f *aggfunc.Function) bool { return f == previousFunction || f == nextFunction }
 
-// addNeighbor is add for previous and next.
+// addNeighbor plans a call of previous() or next() in an aggregate.
 func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
 	v := e.Value
 	k := call{function: f, pos: v.At(parsed.From), by: -1}
@@ -80,7 +81,7 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 	if p, err = c.nullOnFailure(p, parsed, v, schema); err != nil {
 		return err
 	}
-	c.triedArguments = nil // the result is that of one row, whatever happens to the others
+	c.triedArguments = nil // the result comes from one row, so failures in other rows are not counted
 	k.arg, k.plan = c.program(p, shown(arg.Text, parsed)), aggfunc.PlanPrevious(result, k.distance, k.by >= 0)
 	if f == nextFunction {
 		k.plan = &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return nullAccumulator{} }}
@@ -145,7 +146,8 @@ func (c *computation) count(f *aggfunc.Function) (n int) {
 	return n
 }
 
-// nullAccumulator is the accumulator of next. It emits nulls, which the results of a lookahead replace.
+// nullAccumulator keeps no state and emits nulls. It stands in for next() and the positional functions, whose results
+// are computed elsewhere.
 type nullAccumulator struct{}
 
 func (nullAccumulator) Add(*aggfunc.Input, arrow.Array) error { return nil }

@@ -6,12 +6,13 @@ import (
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 )
 
-// shareSets gives the calls of count_distinct that have the same argument one set of elements. It follows the
-// last assignState, and suits only groups that neither merge nor retract rows. One of the calls must be without a
-// condition. Otherwise they may have no value in common, and would only pay for the larger elements.
+// shareSets gives the calls of count_distinct that have the same argument one set of elements. It must run after the
+// last assignState, and suits only groups that neither merge nor retract rows. One of the calls must have no `where`.
+// Otherwise the calls may have no value in common, and would only pay for the larger elements.
 //
-// The shared sets take the state spaces after the calls' own, which older state still fills. Who shares which set
-// is not recorded, so it must follow from the state's layout alone. An edit can add expire, so its limit always applies.
+// The shared sets use the state spaces after the calls' own sets, which older state still fills. State does not record
+// which calls share a set, so that must follow from the state layout alone. An edit can add `expire`, so
+// maxExpiringElements always applies.
 func (c *computation) shareSets() {
 	c.sharesSets = true
 	for i := range c.calls {

@@ -7,15 +7,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// windowTables holds the state tables of all windows, by window end.
+// windowTables holds the state tables of a computation: a table of groups and the tables of elements for each window
+// label. An operator without windows uses the label 0.
 type windowTables struct {
 	rows     *statestore.Tables
 	elements []*statestore.Tables
 	remover  prefixRemover
 }
 
-// open opens a computation's tables: groups in the given space, elements in the following ones.
-// family is a view's Paged, or its Tables.
+// open opens a computation's tables: groups in the given space, elements in the following spaces. family is the method
+// Paged or Tables of a statestore.View.
 func (f *windowTables) open(family func(uint8, statestore.Layout) (*statestore.Tables, error), space uint8, c *computation) (err error) {
 	if f.rows, err = family(space, c.layout); err != nil {
 		return err
@@ -62,7 +63,7 @@ func (f *windowTables) partial(end int64) bool {
 	return partial(f.rows) || slices.ContainsFunc(f.elements, partial)
 }
 
-// evictions changes whenever a table may have become partial.
+// evictions returns a counter that changes whenever a table may have moved partly to disk.
 func (f *windowTables) evictions() uint64 {
 	n := f.rows.Evictions()
 	for _, e := range f.elements {
@@ -71,7 +72,7 @@ func (f *windowTables) evictions() uint64 {
 	return n
 }
 
-// partitionsIn returns those of some state partitions that have keys in t.
+// partitionsIn returns the given state partitions that have keys in t.
 func partitionsIn(t *statestore.Table, partitions []int32) (found []int32, err error) {
 	if len(partitions) == 0 {
 		return nil, nil

@@ -25,7 +25,7 @@ type prefixRemover struct {
 	slots  []statestore.Slot
 }
 
-// remove removes all that begins with a key from namespace 0 of some families.
+// remove removes the state keys that begin with key from namespace 0 of each of the families.
 func (r *prefixRemover) remove(partition int32, key []byte, families ...*statestore.Tables) (err error) {
 	for _, family := range families {
 		t, span := family.At(0), r.prefix.Of(partition, key, removedAtOnce)

@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A call inside try(...) is null where it would fail: if its result does, or its argument for a row of the group.
-// That row still counts in the other calls. The argument is null for it, and a further call counts such rows, so
-// the result returns when they leave a window or a table.
+// A call inside try(...) is null where it would fail: if its result fails, or if its argument fails for a row of the
+// group. That row still counts in the other calls. The argument is null for the row, and a hidden call counts such
+// rows, so the result reappears when they have left the window or the table.
 
 // markUntried clears Tried on the calls that also stand outside of try, where a failure fails the row anyway.
 func markUntried(entries []*entry, identities map[*expr.Call]string) {
@@ -30,7 +30,8 @@ func markUntried(entries []*entry, identities map[*expr.Call]string) {
 	}
 }
 
-// nullOnFailure returns the program of a call's argument, made null where it fails if the call stands inside try.
+// nullOnFailure returns the program of a call's argument. If the call stands inside try(), the returned program gives
+// null where p fails, and the argument is appended to c.triedArguments.
 func (c *computation) nullOnFailure(p *expr.Program, parsed *expr.Call, v spec.Value, schema *columnar.Schema) (*expr.Program, error) {
 	if !parsed.Tried || !p.MayFail() || v.UntriedArguments {
 		return p, nil
@@ -43,8 +44,8 @@ func (c *computation) nullOnFailure(p *expr.Program, parsed *expr.Call, v spec.V
 	return guarded, nil
 }
 
-// countFailures adds a call for each of the guarded arguments that counts the rows for which it fails, and
-// returns their columns.
+// countFailures adds a hidden call for each argument in guarded, which counts the rows for which the argument fails. It
+// returns the columns of these calls.
 func (c *computation) countFailures(r *verb.Reader, e *entry, guarded []string) (columns []string) {
 	for _, text := range guarded {
 		name := freeName("failures of "+expr.Redact(text), r.Schema)

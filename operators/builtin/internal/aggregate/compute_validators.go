@@ -12,8 +12,9 @@ import (
 
 // validators sends rows that a function would fail on to the error port, before any function has added them.
 //
-// That runs the function twice for each row, and most never fail. So an aggregate begins without. Its first
-// failure aborts the epoch and sets computation.validating, and later ones cost no abort.
+// Validation runs the function twice for each row, and most functions never fail. So windowed aggregates, and totals
+// over a stream, begin without it. The first failure aborts the epoch and sets computation.validating, and later
+// failures cause no abort.
 type validators struct {
 	compute *computation
 	calls   []validatedCall
@@ -37,7 +38,8 @@ func (c *computation) validators() validators {
 	return s
 }
 
-// runIfNeeded is run, once a function has failed.
+// runIfNeeded calls run if computation.validating is set. Otherwise it returns all rows, and reports that it skipped
+// them.
 func (s *validators) runIfNeeded(b *columnar.Batch, values []arrow.Array, rows []int32, out operators.Output) (passed []int32, skipped bool) {
 	if len(s.calls) == 0 || !s.compute.validating.Load() {
 		return rows, true

@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// editable is what an edit of the calls needs to know of an aggregate's plan.
+// editable holds the parts of an aggregate's plan that are needed to convert its state after an edit of `compute`.
 type editable struct {
 	header     string     // the part of the state layout before the calls
-	newest     int        // the latest state version of its kind
-	sharesSets bool       // shareSets applies to it
-	zoneless   bool       // the layout does not name the zone
-	options    spec.Value // any of its expressions, for the options to compile them with
+	newest     int        // the operator's latest state version
+	sharesSets bool       // the plan has called shareSets
+	zoneless   bool       // the state layout does not name the time zone
+	options    spec.Value // any entry of `compute`, which has the options for compiling expressions
 	convert    func(*converter) error
 }
 
@@ -37,7 +37,7 @@ func (t *trailing) ByColumn() operator.CallState { return t.compute }
 func (c *computation) Calls() (calls []operator.Call) {
 	for i := range c.descriptions {
 		k := &c.calls[i]
-		if k.isProbe() { // they come last
+		if k.isProbe() { // probes come last
 			break
 		}
 		calls = append(calls, operator.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
@@ -58,7 +58,7 @@ func (c *computation) entriesOf(column string) (names []string) {
 	return names
 }
 
-// compileIn compiles an expression over the input as a pipeline in another zone did. It returns nil if that fails.
+// compileIn compiles an expression over the input for another time zone. It returns nil if that fails.
 func (c *computation) compileIn(zone *time.Location, text string) *expr.Program {
 	options := verb.ObjectOptions(c.options)
 	options.Zone = zone
@@ -79,11 +79,12 @@ func (c *computation) meansSameIn(zone *time.Location, k *call) bool {
 	return true
 }
 
-// edit pairs the calls of a stored layout with those of the present one.
+// edit pairs the calls of a stored layout (was) with the calls of the present plan (now).
 type edit struct {
 	was *storedComputation
 	now *computation
-	// from has, for each of now's calls that has a description, the stored call with its state, or nil if it is added.
+	// from has an item for each present call that appears in the layout: the stored call that has its state, or nil if
+	// the edit adds the call.
 	from []*call
 }
 
@@ -93,7 +94,8 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 	if was == nil || layout.Version > c.newest {
 		return nil
 	}
-	// Running totals of only next have not kept their keys, so nothing would tell which of them lack rows.
+	// With `last: unlimited` and only calls of next(), no keys were stored, so there would be no group in which to mask
+	// an added call.
 	if c.zoneless && c.reserved > 0 && was.count(nextFunction) == len(was.calls) && c.count(nextFunction) < len(c.calls) {
 		return nil
 	}
@@ -145,7 +147,7 @@ func (e *edit) ChangesResults() bool {
 	return slices.Contains(e.from, nil) || !slices.EqualFunc(e.was.calls, e.now.calls[:len(e.from)], same)
 }
 
-// FormerNotes implements operator.CallEdit. They are those of totals, since no other aggregate reads a table.
+// FormerNotes implements operator.CallEdit. It formats the notes as planTotals does, since only totals reads a table.
 func (e *edit) FormerNotes() (notes []operators.Note) {
 	for _, text := range e.was.texts {
 		if p := e.now.compileIn(e.was.zone, text); p != nil {

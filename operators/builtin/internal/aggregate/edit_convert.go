@@ -11,8 +11,10 @@ import (
 
 // converter copies the state of one task into the layout of edited calls, a page at a time.
 //
-// The stored state decides which groups exist. A call that stays takes its words, blobs and elements from there, and
-// an added one from the same group of the replay. All state that knows no calls is copied as it is.
+// It works on three views: the stored state (From), the new state (To), and the state computed by a replay of the
+// remaining input (Replay). The stored state decides which groups exist. A kept call gets its words, blobs and elements
+// from the stored group, and an added call from the same group of the replay. State that does not depend on the calls
+// is copied unchanged.
 type converter struct {
 	*edit
 	operator.Conversion
@@ -39,19 +41,20 @@ func groupAt(t *statestore.Table, s statestore.Slot) group {
 
 func (g group) words() []uint64 { return g.table.Words()[g.slot:] }
 
-// coverage is how much the replay has of a stored group.
+// coverage is how many of a stored group's rows the replay has.
 type coverage uint8
 
 const (
-	foreignRows coverage = iota // its group has rows of another, and is of no use
+	foreignRows coverage = iota // the replayed group also has rows of another stored group, and cannot be used
 	someRows
 	allRows
 )
 
-// coverageFunc returns the coverage of a stored group in a namespace. replayed may be missing.
+// coverageFunc returns the coverage of the stored group old in a namespace. replayed.table is nil if the replay lacks
+// the group.
 type coverageFunc func(ns int64, old, replayed group) coverage
 
-// spaceTables are the tables of one space in the three views. replay is nil without one.
+// spaceTables holds the tables of one state space in the three views. replay is nil if there is no replay.
 type spaceTables struct{ from, to, replay *statestore.Tables }
 
 // open opens a space whose contents depend on the calls.
@@ -66,7 +69,7 @@ func (v *converter) open(space uint8, was, now statestore.Layout) (f spaceTables
 	return f, err
 }
 
-// eachPage calls fn with all rows of a family, and takes a step after each page.
+// eachPage calls fn with all rows of a family of tables, and commits by calling v.Step after each page.
 func (v *converter) eachPage(family *statestore.Tables, fn func(ns int64, page *statestore.Table, slots []statestore.Slot) error) error {
 	c := &v.cursor
 	for _, ns := range family.Namespaces(nil) {
@@ -138,7 +141,7 @@ func (v *converter) groups(space uint8, covered coverageFunc) error {
 	return v.elements(space+elementSpace, f, covered)
 }
 
-// copyKeptCalls copies the leading words of a group, and the state of the calls that stay.
+// copyKeptCalls copies a group's reserved words and the state of the calls that the edit keeps.
 func (v *converter) copyKeptCalls(to, old group) error {
 	copy(to.words()[:v.now.reserved], old.words())
 	for i, from := range v.from {
@@ -156,7 +159,7 @@ func (v *converter) copyKeptCalls(to, old group) error {
 	return nil
 }
 
-// fillAddedCalls sets the state of the added calls.
+// fillAddedCalls copies the state of the added calls from the replayed group, and masks them if the replay lacks rows.
 func (v *converter) fillAddedCalls(to, replayed group, has coverage) error {
 	if has != allRows {
 		v.lack = max(v.lack, operator.LacksUnreplayed)
@@ -183,7 +186,7 @@ func (v *converter) fillAddedCalls(to, replayed group, has coverage) error {
 	return nil
 }
 
-// copyCall gives call k of a group the words and blobs of a call in another.
+// copyCall copies the words and blobs of the call of in the group from, to the call k in the group to.
 func copyCall(to group, k *call, from group, of *call) error {
 	copy(to.words()[k.location.Word:][:k.plan.Words], from.words()[of.location.Word:])
 	for i := range k.plan.Blobs {
@@ -194,8 +197,9 @@ func copyCall(to group, k *call, from group, of *call) error {
 	return nil
 }
 
-// copyUnclaimed copies the state in the spaces that nothing has claimed, and the values in the namespaces that keep accepts.
-// Rows that wait in one of some spaces are older than the added calls.
+// copyUnclaimed copies, unchanged, the spaces that no conversion has claimed and the plain values in the namespaces
+// that keep accepts (all, if keep is nil). waiting lists the spaces of buffered rows. Such rows are older than the
+// added calls, so finding any sets v.lack.
 func (v *converter) copyUnclaimed(keep func(ns int64) bool, waiting ...uint8) error {
 	return v.To.CopyFrom(v.From, func(space uint8, ns int64) bool {
 		if space >= statestore.OperatorSpaces {
@@ -208,7 +212,7 @@ func (v *converter) copyUnclaimed(keep func(ns int64) bool, waiting ...uint8) er
 	}, v.Step)
 }
 
-// coverageByCount is the judge of groups whose first word counts their rows.
+// coverageByCount is the coverageFunc for groups whose first word counts their rows.
 func (v *converter) coverageByCount(_ int64, old, replayed group) coverage {
 	rows := uint64(0)
 	if replayed.table != nil {

@@ -9,16 +9,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// setMove copies elements from one table to another, both by their index.
+// setMove describes the copy of elements from one table to another. from and to are indexes of tables of elements.
 //
-// A call that shares a set may also have elements in its own, and moves them as rows meet them; see
-// aggfunc.NewSharedDistinct. So elements that cannot keep their bits go to the call's own set, and no two moves
-// write the same key.
+// A call that shares a set can also have elements in its own set, and moves each to the shared set when a row with that
+// value arrives; see aggfunc.NewSharedDistinct. So elements that cannot keep their bits go to the call's own set, and
+// no two moves write the same key.
 type setMove struct {
 	replayed bool // the source is the replay
 	from, to int
-	// bits pairs the bits of calls in a shared source with those in the destination, 0 in a set of their own. It is
-	// nil if the source is not shared.
+	// bits pairs each call's bit in a shared source with its bit in the destination, which is 0 for the call's own set.
+	// It is nil if the source is not shared.
 	bits [][2]uint64
 }
 
@@ -64,7 +64,7 @@ func (v *converter) setMoves() (moves []setMove) {
 	return moves
 }
 
-// elements converts the tables of elements, which begin at a space, once their groups are converted.
+// elements converts the tables of elements, whose spaces begin at first. Their groups must be converted already.
 func (v *converter) elements(first uint8, groups spaceTables, covered coverageFunc) error {
 	for i := range max(v.was.elements, v.now.elements) {
 		v.claimed[int(first)+i] = true
@@ -91,7 +91,7 @@ func (v *converter) elements(first uint8, groups spaceTables, covered coverageFu
 	return nil
 }
 
-// moveSet carries out a move. owners is nil unless the elements are those of the replay.
+// moveSet copies the elements that m describes. owners is nil unless the elements come from the replay.
 func (v *converter) moveSet(m *setMove, from, to *statestore.Tables, hasWord bool, owners *elementOwners) error {
 	var words []uint64
 	var key []byte
@@ -132,17 +132,18 @@ type elementOwners struct {
 	key      []columnar.Kind
 	sessions bool
 
-	// The last answer, which holds for the elements that begin with prefix.
+	// The cached result of find, which holds for the elements that begin with prefix.
 	ns        int64
 	partition int32
 	prefix    []byte
 	known     bool
 	adopted   bool
-	start     uint64 // of the stored session
+	start     uint64 // the spanStart word of the stored session
 }
 
-// adopt reports whether a stored group takes an element of the replay. If a session has carried it, adopt writes
-// the stored session's name into its key, since that can have begun earlier.
+// adopt reports whether an element of the replay belongs to a stored group. The key of an element that a session has
+// carried contains the session's start. adopt overwrites it with the start of the stored session, which can have begun
+// earlier.
 func (o *elementOwners) adopt(ns int64, partition int32, element []byte) (bool, error) {
 	if o.sessions && ns == releasedElements {
 		return false, nil
@@ -165,7 +166,7 @@ func (o *elementOwners) adopt(ns int64, partition int32, element []byte) (bool, 
 	return o.adopted, nil
 }
 
-// find sets the answer for o.prefix, which begins with a key of n bytes.
+// find sets o.adopted and o.start for o.prefix, which begins with a group's key of n bytes.
 func (o *elementOwners) find(n int, carried bool) error {
 	panes := []int64{o.ns}
 	if carried {

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// convertTrailing converts the state of a trailing aggregate. Rows that wait name their columns, and stay as they are.
+// convertTrailing converts the state of a trailing aggregate. Buffered rows are stored with their column names, and
+// need no conversion.
 func convertTrailing(v *converter, w window.Trailing) (err error) {
 	if w.Size > 0 {
 		err = v.history()
@@ -29,8 +30,8 @@ func convertTrailing(v *converter, w window.Trailing) (err error) {
 	return v.copyUnclaimed(nil, waitingSpace, lookaheadSpace)
 }
 
-// history converts the stored rows of windows with a length. Nothing identifies such a row in the replay, so an added
-// call has none of them.
+// history converts the stored rows of trailing windows that have a length. Such a row cannot be matched with a row of
+// the replay, so an added call lacks all stored rows.
 func (v *converter) history() error {
 	v.Replay = nil
 	r := &entryRewriter{edit: v.edit}
@@ -61,7 +62,8 @@ func (v *converter) history() error {
 	return nil
 }
 
-// mailboxes converts the values that rows in the lookahead have received. An added call of next has none.
+// mailboxes converts the values that rows in the lookahead have received. An added call of next() starts without
+// values.
 func (v *converter) mailboxes() error {
 	v.Replay = nil
 	f, err := v.open(mailboxSpace, mailboxLayout(v.was.count(nextFunction)), mailboxLayout(v.now.count(nextFunction)))
@@ -81,7 +83,7 @@ func (v *converter) mailboxes() error {
 	})
 }
 
-// rank returns how many calls of the same function precede one of c's.
+// rank returns how many calls of the same function precede k, which must point into c.calls.
 func (c *computation) rank(k *call) (n int) {
 	for i := 0; &c.calls[i] != k; i++ {
 		if c.calls[i].function == k.function {
@@ -99,7 +101,7 @@ type entryRewriter struct {
 	entry           []byte
 }
 
-// batch appends a batch of trailStore.
+// batch converts a batch of trailStore and appends it to dst.
 func (r *entryRewriter) batch(dst, batch []byte) ([]byte, error) {
 	src := unpack.Reader{Src: batch}
 	if version := src.Byte(); version != trailVersion {
@@ -118,7 +120,7 @@ func (r *entryRewriter) batch(dst, batch []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// keyed appends the rows of a head or chunk of trailKeyed.
+// keyed converts the rows of a head or chunk of trailKeyed and appends them to dst.
 func (r *entryRewriter) keyed(dst, rows []byte) ([]byte, error) {
 	for len(rows) > 0 {
 		generation, _, entry, rest, err := nextEntry(rows)
@@ -131,7 +133,7 @@ func (r *entryRewriter) keyed(dst, rows []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// rewrite sets r.entry.
+// rewrite converts one entry to the new layout, and leaves the result in r.entry.
 func (r *entryRewriter) rewrite(entry []byte) error {
 	was, now := r.was.layout, r.now.layout
 	src := unpack.Reader{Src: entry}

@@ -29,12 +29,12 @@ func (a *aggregate) convert(v *converter) error {
 	case a.filled && v.was.elements < paneSpace:
 		err = v.convertCarried(windowStart)
 	case w.Gap == 0:
-		v.claimed[paneSpace] = true // what a version with fill has left
+		v.claimed[paneSpace] = true // drops the keys that an earlier version with fill has carried over
 	}
 	if err != nil {
 		return err
 	}
-	// Emitted rows have the old columns, and a paused count starts over.
+	// Stored early results are not copied, since they have the old columns. A paused distinct count starts over.
 	if err := v.copyUnclaimed(func(ns int64) bool { return ns != countingSpace && (paned || ns != emittedSpace) }); err != nil || a.early == nil {
 		return err
 	}
@@ -44,7 +44,8 @@ func (a *aggregate) convert(v *converter) error {
 	return cmp.Or(a.early.assumeEmitted(v), a.Close(), v.Step())
 }
 
-// coverageByStart returns the judge of windows or panes, given when that with a label begins.
+// coverageByStart returns the coverageFunc for windows or panes. start returns the time at which the window or pane
+// with a label begins.
 func (v *converter) coverageByStart(start func(label int64) int64) coverageFunc {
 	last, begins := columnar.MinTime, columnar.MinTime
 	return func(label int64, _, replayed group) coverage {
@@ -58,8 +59,8 @@ func (v *converter) coverageByStart(start func(label int64) int64) coverageFunc 
 	}
 }
 
-// sessionCoverage is the judge of fragments. Where a session begins can depend on any earlier row, so none is known to be
-// complete, and `longest` can have cut those of the replay elsewhere.
+// sessionCoverage is the coverageFunc for session fragments. The start of a session can depend on any earlier row, so
+// no replayed fragment is known to be complete. Also, `longest` can have cut the replay's sessions at other times.
 func sessionCoverage(_ int64, old, replayed group) coverage {
 	if replayed.table != nil && replayed.words()[spanStart] > old.words()[spanStart] {
 		return foreignRows
@@ -67,8 +68,8 @@ func sessionCoverage(_ int64, old, replayed group) coverage {
 	return someRows
 }
 
-// convertCarried converts the keys that fill has convertCarried over. Their results are repeated without a mask, so a masked call
-// gets none unless it is surely that of a complete window.
+// convertCarried converts the keys that `fill` has carried over to the next window. Their results are repeated without
+// a mask, so a masked call gets no state unless that state certainly covers a complete window.
 func (v *converter) convertCarried(start func(label int64) int64) error {
 	f, err := v.open(paneSpace, v.was.carriedLayout(), v.now.carriedLayout())
 	if err != nil {

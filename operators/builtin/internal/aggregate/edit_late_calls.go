@@ -14,17 +14,18 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A late call was added when some of the input was gone; see operator.LateRule. One more word of each group, the mask,
-// is not zero while the call lacks rows of that group, and its result is then null. Masks merge with their groups.
-// The call goes on counting behind the null, so to accept its values is only to ignore the word.
+// A late call is a call that an edit added when some of the input could no longer be replayed; see operator.LateRule.
+// It has nothing to do with late rows. Each group has one more word for such a call, the mask. The mask is not zero
+// while the call lacks rows of that group, and the result is then null. Masks merge with their groups. The call
+// continues to accumulate while it is masked, so the rule operator.Accepted only has to ignore the mask.
 //
-// An entry that combines several calls never ignores it: a week's sum over a year's count is the mean of nothing. If
-// another entry shows the same call alone, the operator has that call twice, once under each rule.
+// An entry that combines several calls never ignores the mask: a week's sum divided by a year's count is meaningless.
+// If another entry shows the same call alone, the operator has that call twice, once under each rule.
 //
-// Rows that wait in state may be older than the call, and lack the columns that it reads. So a waiting row has a
-// flag for each late call, which is null in those. They set the mask when they join their group.
+// Rows that are buffered in state may be older than the call, and lack the columns that it reads. So a buffered row has
+// a flag column for each late call, which is null in the older rows. Such a row sets the mask when it joins its group.
 
-// lateSuffix returns what follows a call with a rule in a state layout. No expression can end in it.
+// lateSuffix returns the text that follows a late call in a state layout. No expression can end in that text.
 func lateSuffix(rule operator.LateRule) string {
 	if rule == "" {
 		return ""
@@ -32,7 +33,8 @@ func lateSuffix(rule operator.LateRule) string {
 	return " #" + string(rule)
 }
 
-// applyLateRule completes the last call, whose description is in c.notes. It reports whether the call is late.
+// applyLateRule gives the last call its ID and, if the call is late, its rule and flag. The call's text must be in
+// c.descriptions already. It reports whether the call is late.
 func (c *computation) applyLateRule(maskable bool) bool {
 	last := len(c.calls) - 1
 	k := &c.calls[last]
@@ -52,7 +54,7 @@ func (c *computation) applyLateRule(maskable bool) bool {
 	return true
 }
 
-// readByOthers reports whether a call that is not selected reads the result of a program.
+// readByOthers reports whether a call for which selected is false reads the result of a program.
 func (c *computation) readByOthers(program int, selected func(*call) bool) bool {
 	for i := range c.calls {
 		if k := &c.calls[i]; !selected(k) && k.reads(program) {
@@ -84,7 +86,8 @@ func (c *computation) lateColumns(key []string) []string {
 	return slices.DeleteFunc(verb.ColumnsOf(c.input, c.programs), func(name string) bool { return slices.Contains(needed, name) })
 }
 
-// maskLacking masks the groups of those of p's rows that are older than a call. flags has an array for each of c.flags.
+// maskLacking sets a late call's mask in the group of each row of p that is older than the call. flags has an array for
+// each name in c.flags.
 func (c *computation) maskLacking(p *aggfunc.Input, flags []arrow.Array) {
 	for i := range c.calls {
 		k := &c.calls[i]
@@ -108,7 +111,7 @@ func (c *computation) mergeMasks(m *aggfunc.Merge) {
 	}
 }
 
-// masking returns the accumulators that emit the results of accs.
+// masking returns a copy of accs for emitting results, in which masked calls are wrapped to emit null.
 func (c *computation) masking(accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	emitters := slices.Clone(accs)
 	for i, k := range c.calls {
@@ -143,8 +146,8 @@ func (m masked) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar
 	}
 }
 
-// applyOlder is Apply for rows that have waited, and of which some are older than a call. A program must not run on a
-// row that lacks its columns, so rows with the same flags are applied together.
+// applyOlder is like Apply for buffered rows, some of which are older than a call. A program must not run on a row that
+// lacks its columns, so rows with the same flags are applied together.
 func (t *totals) applyOlder(b *columnar.Batch, flags []arrow.Array, out operators.Output) error {
 	c := t.compute
 	for rest := slices.Collect(b.Selected()); len(rest) > 0; {

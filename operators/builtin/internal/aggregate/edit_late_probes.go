@@ -11,16 +11,17 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// The null of a late call looks like any other, and an accepted value like a complete one. To tell them apart, each late
-// call gets a probe: a count that is added and removed with it, and so has the same mask, which it never ignores.
-// The engine does not see probes.
+// The null of a masked late call looks like any other null, and an accepted value looks like a complete value. To tell
+// them apart, each late call gets a probe: a count that is added and removed with the call. The probe has the same
+// mask, and is always null where the mask is set. Calls does not list probes, so the engine does not see them.
 
 // probePrefix begins the call of a probe. The rest of its argument identifies the late call.
 const probePrefix = `count("probe of the late call `
 
 func (k *call) isProbe() bool { return strings.HasPrefix(k.id, probePrefix) }
 
-// withLacking returns the entries of compute, and the columns of operator.Lacking for them. It uses up c, which must be new.
+// withLacking returns the entries of `compute`, followed by an operator.Lacking column for each entry with a late call.
+// c must be new, and is not usable afterwards.
 func (c *computation) withLacking(r *verb.Reader, entries spec.Value) spec.Value {
 	before := r.ErrorCount()
 	c.addEntries(r, entries)

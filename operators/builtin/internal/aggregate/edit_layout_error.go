@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 )
 
-// planNamingChanges is planAggregate, with a ReadsLayout that names a change which two quoted layouts would hide.
+// planNamingChanges calls planAggregate, and improves the plan's error for a stored layout that does not match:
+// aggfunc.Reordered names a change that is hard to see in two quoted layouts.
 func planNamingChanges(in operators.PlanInput) (*operators.Plan, error) {
 	plan, err := planAggregate(in)
 	if err != nil {

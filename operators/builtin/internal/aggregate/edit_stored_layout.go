@@ -19,8 +19,8 @@ import (
 //	layout  by {KEY} [WINDOW] compute CALL, CALL ... [in ZONE]
 //	call    NAME(ARGUMENT: TYPE[|null], ...) [where CONDITION] [keeping {FIELDS}] [#RULE] [of a table]
 //
-// The words, blobs and sets of each call follow from that. So a stored layout is read by planning its functions
-// for the types that it names, and assigning state to them as to those of a file.
+// The words, blobs and sets of each call follow from that text. So a stored layout is read by planning its functions
+// for the types that it names, and then calling assignState, as for the calls in a pipeline's file.
 
 const (
 	ofTableSuffix = " of a table"
@@ -130,7 +130,7 @@ func identify(note string, plan *aggfunc.Plan) (id, definition string) {
 type storedComputation struct {
 	computation
 	zone  *time.Location
-	texts []string // in place of the programs
+	texts []string // the texts of the arguments, which stand in for the programs
 }
 
 // readStored returns the computation of a layout that differs from c's only in its calls, or else nil.
@@ -157,7 +157,7 @@ func (c *computation) readStored(layout string) *storedComputation {
 	return s
 }
 
-// addDescribed plans a stored call. It fails if this program cannot tell the size of its state.
+// addDescribed plans a stored call. It returns false if this program cannot work out the size of the call's state.
 func (s *storedComputation) addDescribed(d description, note string) bool {
 	f, known := function(d.name)
 	if !known || isPositional(f) && !isNeighbor(f) {
@@ -197,7 +197,7 @@ func (s *storedComputation) addDescribed(d description, note string) bool {
 	return true
 }
 
-// programOf is computation.program for the argument of a stored call, which is empty for count().
+// programOf is like computation.program for the argument of a stored call. text is empty for count().
 func (s *storedComputation) programOf(text, where string) int {
 	switch {
 	case text == "":

@@ -18,20 +18,20 @@ import (
 // tables fit in memory, and paneMerge otherwise.
 //
 //  1. A pane that belongs to a final window takes no more rows.
-//  2. All windows up to closed, which is also state, have been emitted. A pane is dropped
+//  2. All windows up to closed, which is stored too, have been emitted. A pane is dropped
 //     with its last window. If a later run finds a file with older data, the affected
 //     windows are reopened with a table each.
 //  3. Per-window state from before panesVersion is merged into its window and dropped with it.
 type hopping struct {
 	windowState
 	view         *statestore.View
-	wholeWindows windowTables
+	wholeWindows windowTables // windows with a table of their own; see invariants 2 and 3
 	closed       *lastEmitted
 
 	stacks    *twoStacks // nil until needed
-	paged     *paneMerge // likewise
-	spilled   int64      // windows with this pane, or an earlier one, do not use stacks
-	evictions uint64     // when spilled was last checked
+	paged     *paneMerge // nil until needed
+	spilled   int64      // windows that contain this pane or an earlier pane do not use stacks
+	evictions uint64     // the tables' evictions when findSpilled last ran
 	parts     []windowPart
 	labelBuf  []int64
 }
@@ -49,7 +49,8 @@ func (s *hopping) open(v *statestore.View) (err error) {
 	return s.catchUp()
 }
 
-// catchUp skips the windows that some partitions have emitted, if the others have no rows in them.
+// catchUp marks as emitted the windows that some state partitions have emitted, if the other partitions have no rows in
+// these windows.
 func (s *hopping) catchUp() error {
 	behind := slices.DeleteFunc(slices.Clone(s.view.Partitions()), func(p int32) bool { return s.closed.has(p, s.closed.highest) })
 	for _, pane := range s.panes.rows.Between(columnar.MinTime, s.closed.highest, nil) {
@@ -102,7 +103,7 @@ func (s *hopping) reopened(pane int64) []int64 {
 	return s.labelBuf
 }
 
-// emitted returns those of some rows whose partitions have emitted a window.
+// emitted returns the given rows whose state partitions have already emitted the window.
 func (s *hopping) emitted(label int64, keys *columnar.Keys, rows []int32) []int32 {
 	if label <= s.closed.lowest {
 		return rows
@@ -130,7 +131,7 @@ func (s *hopping) advance(watermark int64, out operators.Output, c *resultEmitte
 	return cmp.Or(s.closed.save(), err)
 }
 
-// findSpilled looks for tables that are partly on disk, if there can be new ones.
+// findSpilled looks for tables that are partly on disk, if anything has been evicted since its last call.
 func (s *hopping) findSpilled() {
 	evictions := s.panes.evictions() + s.wholeWindows.evictions()
 	if evictions == s.evictions {
@@ -147,7 +148,7 @@ func (s *hopping) findSpilled() {
 	}
 }
 
-// spill gives up the stacks until a pane has left the window.
+// spill frees the stacks. Windows use paneMerge until the given pane has left them.
 func (s *hopping) spill(pane int64) {
 	s.spilled = max(s.spilled, pane)
 	s.discardStacks()

@@ -12,10 +12,10 @@ import (
 // window's panes that contain each element. An element costs one lookup when its pane
 // enters the window and one when it leaves.
 type hoppingElements struct {
-	distinct []*aggfunc.Distinct  // by the index of their elements
+	distinct []*aggfunc.Distinct  // in the order of their tables of elements
 	groups   *statestore.Tables   // per key: panes that have it, then a distinct count per function
 	seen     []*statestore.Tables // per function and element: panes that have it
-	entered  int64                // the last pane that has joined
+	entered  int64                // the last pane that has entered the window
 
 	pane     aggfunc.Groups
 	src, dst []statestore.Slot

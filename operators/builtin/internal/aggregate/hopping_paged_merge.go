@@ -15,7 +15,7 @@ import (
 type paneMerge struct {
 	windowState
 	distinct []*aggfunc.Distinct
-	others   []aggfunc.Accumulator // the rest, see splitDistinct
+	others   []aggfunc.Accumulator // the other accumulators; see splitDistinct
 	view     *statestore.View
 	scratch  *statestore.View
 	merged   windowTables // the current range, under label 0
@@ -26,7 +26,7 @@ type paneMerge struct {
 	key              []byte
 }
 
-// windowPart is a pane, or the table of a window that has one.
+// windowPart is one input of the merge: a pane, or a window's own table in hopping.wholeWindows.
 type windowPart struct {
 	tables *windowTables
 	label  int64
@@ -78,9 +78,9 @@ func (m *paneMerge) mergeGroups(t *statestore.Table, slots []statestore.Slot) er
 	return m.compute.merge(m.others, p)
 }
 
-// count sets the distinct counts of the groups in slots, and returns those. A page of groups can have
-// any number of elements. So if the epoch fills up, count returns only the first groups, or pauses
-// within the very first.
+// count sets the distinct counts of the groups in slots, and returns the groups that it has finished. A page of groups
+// can have any number of elements. So if the epoch fills up, count returns only the first groups, or pauses within the
+// first group.
 func (m *paneMerge) count(label int64, parts []windowPart, page *statestore.Table, slots []statestore.Slot) ([]statestore.Slot, error) {
 	if len(m.distinct) == 0 {
 		return slots, nil

@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// rangeReader reads several tables in consecutive ranges of keys. Each table has a page of rows in
-// memory, and a range ends where the first of these pages does.
+// rangeReader reads several tables in parallel, in consecutive ranges of keys. Each table has a page of rows in memory,
+// and a range ends where the earliest of these pages ends.
 type rangeReader struct {
 	readers  []*tableReader
-	used     int    // readers
-	from, to []byte // the keys that are left
+	used     int    // the number of readers in use
+	from, to []byte // the range of keys that is not yet read
 	done     bool
 	key      []byte
 }
@@ -23,9 +23,9 @@ type tableReader struct {
 	table  *statestore.Table
 	skip   func(partition int32) bool
 	cursor statestore.Cursor
-	rest   []statestore.Slot // of the cursor's page
+	rest   []statestore.Slot // the unvisited rows of the cursor's page
 	read   int               // the size of the page
-	end    []byte            // the key after it, or nil if no rows follow
+	end    []byte            // the key after the page, or nil if no rows follow
 	limit  int               // rows to read next
 }
 
@@ -66,7 +66,8 @@ func (s *rangeReader) next(visit visitor) error {
 	var end []byte
 	readers := s.readers[:s.used]
 	for _, r := range readers {
-		// Waiting until a page is used up would make the ranges as many times shorter as there are tables.
+		// Refill a page when half of it is used. With n tables, waiting until it is empty would make the ranges n times
+		// shorter.
 		if r.end != nil && len(r.rest) <= r.read/2 {
 			if err := r.fill(s.from, s.to, rangeReaderBytes/s.used); err != nil {
 				return err

@@ -6,16 +6,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// suffix is the merge of consecutive panes, from which the oldest can be taken again.
+// suffix is the merge of consecutive panes, from which the oldest pane can be removed again.
 //
 // A table for each possible first pane would hold every key once per earlier pane. So there is one
 // table. Panes are merged into it from the newest to the oldest, and a stack of savepoints keeps
 // the rows as they were before. Removing a pane reverts the top savepoint. A key that occurs in
 // one pane has no earlier row, and costs only its slot.
 //
-// The rows of collect grow with every pane, so saving them each time would still take quadratic
-// memory. A savepoint that is much larger than its panes therefore covers further ones, and those
-// are merged again when it is reverted.
+// The rows of collect() grow with every pane, so saving them each time would still take quadratic memory. A savepoint
+// that is much larger than its panes therefore also covers the next panes. When it is reverted, the panes that remain
+// in the window are merged again.
 type suffix struct {
 	view   *statestore.View // the scratch view that pays for the savepoints
 	tables *statestore.Tables
@@ -26,7 +26,7 @@ type suffix struct {
 // savepoint undoes the merges of some panes.
 type savepoint struct {
 	panes     []int64           // descending
-	paneBytes int               // the size of their rows
+	paneBytes int               // the size of the panes' rows
 	added     []statestore.Slot // rows that did not exist
 	changed   []statestore.Slot
 	words     []uint64 // of each changed row; a blob's word is its length plus 1, or 0
@@ -34,7 +34,7 @@ type savepoint struct {
 	charged   int64
 }
 
-// savedPerPane limits the size of savepoints to about so many times that of their panes.
+// savedPerPane limits the size of a savepoint to about this multiple of the size of its panes.
 const savedPerPane = 4
 
 // table returns the merged rows.
@@ -95,8 +95,8 @@ func (p *savepoint) saveBlobs(t *statestore.Table, slot statestore.Slot, blobs i
 	}
 }
 
-// dropBefore removes the panes before first. It returns the later panes that had to go with
-// them, newest first; the caller merges those again.
+// dropBefore removes the panes before first. It returns the later panes that shared a savepoint with them and were
+// removed too, newest first. The caller merges these panes again.
 func (x *suffix) dropBefore(first int64) (again []int64, err error) {
 	for len(x.stack) > 0 {
 		p := &x.stack[len(x.stack)-1]

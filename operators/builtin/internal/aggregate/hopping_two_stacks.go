@@ -20,16 +20,16 @@ import (
 //	suffixes   1-4 2-4 3-4   4 |
 //	prefix                     | 5-6          the window of panes 3 to 6 is 3-4 and 5-6
 //
-// The merges are derived from state, and of the suffixes only the current one is a table.
+// The merges are derived from state, and exist only in memory. Only the current suffix is a table; see suffix.
 type twoStacks struct {
 	windowState
 	wholeWindows *windowTables // the windows that have tables of their own
 
 	view     *statestore.View
 	scratch  *statestore.View
-	merged   *statestore.Tables // the tables below
+	merged   *statestore.Tables // prefixTable, suffixTable and resultTable
 	suffix   suffix
-	before   int64            // the last pane before the first window; an emptied one can still be on disk
+	before   int64            // the last pane before the first window; an emptied pane can still be on disk
 	split    int64            // the last pane of the suffixes
 	reached  int64            // the last pane of the prefix
 	elements *hoppingElements // nil if no function keeps elements
@@ -170,7 +170,7 @@ func (s *twoStacks) locate(into, from *statestore.Table) (*aggfunc.Merge, error)
 	return m, m.Locate()
 }
 
-// fits returns statestore.ErrMemory if the merges should make way for state.
+// fits returns statestore.ErrMemory if memory is short, so that the merged tables should be freed.
 func (s *twoStacks) fits() error {
 	if s.view.Pressed() {
 		return statestore.ErrMemory

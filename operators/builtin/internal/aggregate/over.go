@@ -20,13 +20,14 @@ const (
 	overPendingSpace
 )
 
-// over runs the verb over. Process only counts rows in state; see over_rows.go. The end of an epoch computes the
-// partitions that have changed, and emits the results that differ from the stored ones.
+// over runs the verb over. Process only counts the copies of each row in state; see over_rows.go. FlushEpoch recomputes
+// the partitions that have changed, and emits the results that differ from the stored results. A partition is here the
+// rows with one value of `by`, as in SQL's PARTITION BY.
 //
-// One row can change the results of all others, so that can take steps.
+// One row can change the results of all other rows, so emitting a partition can take several epochs.
 //
 //  1. State has exactly the results that readers have.
-//  2. A partition is pending while those may be outdated.
+//  2. A partition is pending while its stored results may be outdated.
 //  3. A change of the input is emitted in its own epoch; only its effects on other rows wait. So a key has at most one row
 //     at each commit, even if it moves to a partition of another task.
 type over struct {
@@ -34,7 +35,7 @@ type over struct {
 	*overPlan
 	eval       *verb.Evaluator
 	validators validators
-	columns    []int // of the input
+	columns    []int // the indexes of all input columns
 	silent     bool
 
 	view    *statestore.View
@@ -96,7 +97,7 @@ func (o *over) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return o.traces.Add(table.ThisEpoch, b, b.Keys, sel)
 }
 
-// count applies the rows of b.Sel to their numbers of copies.
+// count adds 1 to the stored number of copies for each selected row of b, or subtracts 1 for a retraction.
 func (o *over) count(b *columnar.Batch) error {
 	o.values.Of(b, o.columns)
 	o.identities.Of(b, o.identity)
@@ -123,7 +124,7 @@ func (o *over) count(b *columnar.Batch) error {
 	return nil
 }
 
-// load adds a key of the state to the last partition in memory.
+// load copies a stored row to the last partition in o.loaded, and charges its memory.
 func (o *over) load(key []byte, page *statestore.Table, s statestore.Slot) error {
 	copies := max(1, int(page.Words()[s+overCopies]))
 	if err := o.memory.add(copies*len(key) + len(page.Blob(s, 0))); err != nil {
@@ -163,7 +164,7 @@ func (o *over) decode(values, results []byte, id uint64, cols []*columnar.Buffer
 	return cmp.Or(columnar.DecodeKey(values, cols[:len(o.columns)]), columnar.DecodeKey(results, cols[len(o.columns):]))
 }
 
-// reportFailed reports an entry of which one of the results has failed.
+// reportFailed sends an entry with a failed result to the error port.
 func (o *over) reportFailed(e *overEntry, results []byte, cause error, out operators.Output) error {
 	cols := verb.NewBuffers(o.output.Columns)
 	if err := o.decode(e.values(), results, e.id, cols); err != nil {

@@ -15,7 +15,7 @@ const maxOverSteps = 8
 
 // overStep is the progress of one call of FlushEpoch.
 type overStep struct {
-	rows, bytes int // emitted for rows that the input has not changed
+	rows, bytes int // the output so far for rows that the input has not changed
 	full        bool
 	unfinished  bool
 }
@@ -27,7 +27,7 @@ func (o *over) FlushEpoch(out operators.Output) error {
 	if pending == nil {
 		return nil
 	}
-	if err := pending.FetchAll(); err != nil { // it has no more keys than an epoch has had rows
+	if err := pending.FetchAll(); err != nil { // the table has no more keys than an epoch has had rows
 		return err
 	}
 	o.step = overStep{}
@@ -78,6 +78,7 @@ func (o *over) emitChanges(out operators.Output) error {
 	return o.writes.flush(o.rows.At(0))
 }
 
+// emitPartition emits the changed results of a partition. It returns false if it leaves some to the next step.
 func (o *over) emitPartition(p overPartition, out operators.Output) (finished bool, err error) {
 	entries := o.loaded.entries
 	finished = true
@@ -105,7 +106,7 @@ func (o *over) emitPartition(p overPartition, out operators.Output) (finished bo
 	return finished, nil
 }
 
-// isCurrent reports whether readers have the results of a present entry, or have been told that they fail.
+// isCurrent reports whether the stored results of a present entry equal its new results, or both have failed.
 func (o *over) isCurrent(entry int) bool {
 	e := &o.loaded.entries[entry]
 	var cause error

@@ -34,24 +34,24 @@ var frameFields = []spec.Field{
 	{Name: "to", Type: spec.String, Default: "0", Example: unbounded, Doc: "where it ends, inclusive; written like `from`"},
 }
 
-// frame is the `frame` mapping, planned.
+// frame is the planned `frame` mapping: the rows that a function reads for each row.
 type frame struct {
 	from, to bound
 }
 
 // bound is one end of a frame.
 type bound struct {
-	unit  string // or unbounded
-	sign  int    // of the distance
+	unit  string // rowsUnit, rangeUnit, groupsUnit or unbounded
+	sign  int    // the sign of the distance
 	isEnd bool
 
 	// The distance. In a range it is what is added to the row's value, so a descending order has negated it.
-	count  int64 // of rows or groups, of the last digit of a number, or of period
+	count  int64 // in rows, groups, units of a number's last digit, or units of period
 	float  float64
 	period calendar.Unit
-	zone   *time.Location // of a period of the calendar
+	zone   *time.Location // set for a calendar period
 
-	desc, nullsFirst bool // of the order of a range
+	desc, nullsFirst bool // the direction of `order`, for a range
 }
 
 // rowSpan is the sorted rows in [from, to).
@@ -176,7 +176,8 @@ func (b *bound) readPeriod(v spec.Value, zone *time.Location) error {
 	return nil
 }
 
-// locate sets, for each row of a partition, the first row of its frame or the one after the last. These never decrease.
+// locate sets edges[row], for each row of a partition, to the first row of its frame or, if b is the end, to the row
+// after the last. The edges never decrease.
 func (b *bound) locate(s *sortedRows, partition rowSpan, edges []int32) {
 	if b.unit == rangeUnit {
 		b.locateInRange(s, partition, edges)
@@ -198,7 +199,8 @@ func (b *bound) locate(s *sortedRows, partition rowSpan, edges []int32) {
 	}
 }
 
-// locateInRange is locate for a distance in values. Null is at no distance from null, and beyond any from a value.
+// locateInRange is like locate for `unit: range`. A null is at distance 0 from another null, and infinitely far from
+// any value.
 func (b *bound) locateInRange(s *sortedRows, partition rowSpan, edges []int32) {
 	values, clock := s.values[len(s.values)-1], calendar.NewClock(b.zone)
 	at := partition.from
@@ -235,14 +237,14 @@ func (b *bound) compare(values *columnar.Buffer, other, row int32, clock *calend
 	return order
 }
 
-// compareWhole compares one value with the sum of another and the distance.
+// compareWhole compares other with value plus the bound's distance.
 func (b *bound) compareWhole(other, value int64, clock *calendar.Clock) int {
 	switch sum := value + b.count; {
 	case b.period == calendar.Days && b.count != 0:
 		return cmp.Compare(other, clock.Instant(clock.Read(value)+b.count*calendar.Day))
 	case b.period == calendar.Months && b.count != 0:
 		return cmp.Compare(other, clock.Instant(monthsLater(clock.Read(value), b.count)))
-	case sum < value != (b.count < 0): // it has overflowed
+	case sum < value != (b.count < 0): // the sum has overflowed
 		return cmp.Compare(0, b.count)
 	default:
 		return cmp.Compare(other, sum)

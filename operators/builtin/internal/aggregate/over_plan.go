@@ -42,12 +42,12 @@ var overSpec = &operators.Spec{
 	Plan: planOver,
 }
 
-// overPlan is the verb over, planned.
+// overPlan is the plan of the verb over.
 type overPlan struct {
 	input, output *columnar.Schema
 	ofTable       bool
 	numbered      bool  // the input has no key, so the output ends with an ID
-	identity      []int // otherwise: the columns that tell the rows of a partition apart
+	identity      []int // if not numbered: the columns that tell the rows of a partition apart
 	order         *verb.Order
 	frame         frame
 	compute       *computation
@@ -94,7 +94,7 @@ func (p *overPlan) planCalls(r *verb.Reader, by verb.Key) {
 	c.addEntries(r, list)
 	c.assignState()
 	for i, k := range c.calls {
-		if k.tried { // the stored results depend on it
+		if k.tried { // try() changes the stored results
 			c.descriptions[i] += " tried"
 		}
 		if p.frame.mayBeEmpty() && !k.plan.Counts && !isPositional(k.function) {
@@ -123,7 +123,7 @@ func (p *overPlan) planKey(r *verb.Reader, by verb.Key, input *operators.Table) 
 	return append(slices.Clone(by.Names), table.RowID), err
 }
 
-// programs returns those of the arguments, and then those of the order.
+// programs returns the programs of the calls' arguments, followed by the programs of `order`.
 func (p *overPlan) programs() []*expr.Program {
 	return slices.Concat(p.compute.programs, p.order.Programs)
 }

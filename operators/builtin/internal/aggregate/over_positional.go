@@ -35,9 +35,9 @@ var errNotPositive = errors.New("n must be at least 1")
 // positional describes a function that depends on the positions of rows, and accumulates nothing.
 type positional struct {
 	params   []string
-	optional int           // how many of the last params are
+	optional int           // the number of trailing params that are optional
 	selects  bool          // the result is the x of some row
-	result   columnar.Kind // otherwise
+	result   columnar.Kind // the kind of the result, unless selects is set
 }
 
 var positionals = map[*aggfunc.Function]positional{
@@ -62,10 +62,10 @@ func isPositional(f *aggfunc.Function) bool {
 // positionalArgs holds the programs of a positional call; -1 for none.
 type positionalArgs struct {
 	x, n, otherwise int
-	counts          int // is not null for the rows that match the condition
+	counts          int // the program that is not null for the rows that match `where`
 }
 
-// addPositional is add for a positional function.
+// addPositional plans a call of a positional function.
 func (c *computation) addPositional(f *aggfunc.Function, e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
 	if err := c.checkPositional(f, e.Value, parsed, schema); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (c *computation) addPositional(f *aggfunc.Function, e spec.Entry, parsed *e
 	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: result})
 	c.descriptions = append(c.descriptions, identity(parsed, e.Value, schema))
 	c.mayFail = c.mayFail || args.n >= 0 && !isNeighbor(f)
-	c.triedArguments = nil // the result is that of one row, whatever happens to the others
+	c.triedArguments = nil // the result comes from one row, so failures in other rows are not counted
 	return nil
 }
 
@@ -95,7 +95,7 @@ func defaultError(v spec.Value, parsed *expr.Call) error {
 	return spec.Errorf(v.At(parsed.Args[2].From), "type-mismatch", "the default of %s must have the type of its first argument", parsed.Name)
 }
 
-// checkPositional reports the faults that have a position within a call.
+// checkPositional checks a positional call, and reports an error at the position of the faulty part.
 func (c *computation) checkPositional(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) error {
 	form := positionals[f]
 	switch n := len(parsed.Args); {
@@ -207,7 +207,8 @@ func (s *sortedRows) listCounted(condition int) {
 	}
 }
 
-// appendSelected appends the x of the row that a call selects. That is the n-th of some span, from its end if n is negative.
+// appendSelected appends the argument x of the row that a call selects. That is the n-th matching row of the frame, or
+// of the rows before or after this row for previous() and next(). A negative n counts from the end.
 func (s *sortedRows) appendSelected(k *call, partition rowSpan, row int32, n int64, out *columnar.Buffer) {
 	if k.function == previousFunction || k.function == lastValueFunction {
 		n = -n

@@ -27,7 +27,7 @@ func (o *over) ReadKey(partition int32, key []byte, out operators.Output) error 
 	return o.scan(statestore.Prefixed(partition, key), out)
 }
 
-// ListKeys implements operators.KeyReader. It lists a partition in parts of one row.
+// ListKeys implements operators.KeyReader. It returns a key for each stored row, not for each value of `by`.
 func (o *over) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
 	return verb.LeastKeys(partition, from, limit, o.rows)
 }
@@ -73,7 +73,8 @@ func (o *over) computeAll(out operators.Output) error {
 	return nil
 }
 
-// computePage loads the next rows in key order. Between two partitions it emits those in memory, if they fill a batch.
+// computePage loads the next rows in key order. Before it begins a new partition, it emits the loaded partitions if
+// they fill a batch.
 func (o *over) computePage(page *statestore.Table, slots []statestore.Slot, out operators.Output) error {
 	for _, s := range slots {
 		o.key = page.Key(o.key[:0], s)

@@ -18,20 +18,21 @@ import (
 
 // overResults computes the calls for some partitions.
 //
-// Neither end of a frame ever moves back, also from one partition to the next. So all frames are the windows of one
-// key in a trail, and each row enters and leaves once. Consecutive rows with the same frame share their results.
+// Neither end of a frame ever moves back, not even from one partition to the next. So the frames can be computed as the
+// sliding window of a single key in a trail (see trailing_trail.go), which each row enters and leaves once. Consecutive
+// rows with the same frame share their results.
 type overResults struct {
 	*sortedRows
 	memory *overMemory
 
 	byFrame, byRow []*columnar.Buffer // by call; only one of the two has its results
-	positional     []bool             // by call: that is byRow
+	positional     []bool             // by call: its results are in byRow
 	encoded        []table.Encoded    // by call: its results
 	frameIndex     []int32            // by row: where byFrame has its results
 	causes         map[int32]error    // by row: why a result has failed
 
 	trail   trail
-	entered int32 // rows
+	entered int32 // the number of rows that have entered the trail
 	all     []int32
 	times   []int64
 	noKeys  columnar.Keys
@@ -47,7 +48,7 @@ func newOverResults(p *overPlan, memory *overMemory) *overResults {
 	return r
 }
 
-// compute replaces the results.
+// compute sorts the rows and computes all calls for them. It overwrites the previous results.
 func (r *overResults) compute(rows *overRows) error {
 	if err := r.load(rows); err != nil || len(r.order) == 0 {
 		return err
@@ -93,7 +94,7 @@ func (r *overResults) fail(row int32, call int, cause error) {
 	}
 }
 
-// aggregate sets r.byFrame and r.frameIndex.
+// aggregate computes the calls that are not positional, once for each frame. It sets r.byFrame and r.frameIndex.
 func (r *overResults) aggregate() error {
 	defer r.trail.discard()
 	if err := r.beginTrail(); err != nil {
@@ -129,7 +130,8 @@ func (r *overResults) aggregate() error {
 	return nil
 }
 
-// beginTrail gives an empty trail all rows as one batch. A row's time is its position, by which first, last and collect go.
+// beginTrail empties the trail, and gives it all rows as one batch. A row's position serves as its event time, by which
+// first(), last() and collect() order rows.
 func (r *overResults) beginTrail() error {
 	n := len(r.order)
 	r.all, r.entered = statekey.Iota(r.all, n), 0
@@ -207,7 +209,7 @@ func (m *overMemory) add(bytes int) error {
 	return m.view.Charge(int64(more))
 }
 
-// addGrowth adds what some buffers have grown by since they had a size, and updates that.
+// addGrowth adds the growth of the buffers since their total size was *size, and updates *size.
 func (m *overMemory) addGrowth(size *int, buffers ...*columnar.Buffer) error {
 	had := *size
 	*size = 0

@@ -13,12 +13,12 @@ import (
 
 // The state of over has a key for each copy of a row:
 //
-//	by | the rest of the input's key | all values | where those begin, uint32 | the number of the copy, uint32
+//	by | the rest of the input's key | all values | offset of the values, uint32 | the number of the copy, uint32
 //
 // So a partition is one range, in which the old and the new row of a key are adjacent. The blob has the results that were
 // emitted. These are the words:
 const (
-	overCopies = iota // in copy 0: how many the input has; can be negative within an epoch
+	overCopies = iota // in copy 0: how many copies the input has; can be negative within an epoch
 	overStatus
 	overID
 	overWords
@@ -41,14 +41,15 @@ func overValues(key []byte) []byte {
 	return key[binary.BigEndian.Uint32(key[end:]):end]
 }
 
-// overRows is a copy of the state of some whole partitions. Small ones are computed together, to fill a batch.
+// overRows is an in-memory copy of the state of some whole partitions. Small partitions are computed together, to fill
+// a batch.
 type overRows struct {
 	operator.Strays
 	partitions []overPartition
 	entries    []overEntry
 	first      int    // the entry of the last copy 0
-	block      []byte // the one that is being filled with the entries' bytes
-	bytes      int    // of all entries
+	block      []byte // the block that receives the bytes of new entries
+	bytes      int    // the size of all entries
 }
 
 type overPartition struct {
@@ -103,7 +104,8 @@ func (r *overRows) continues(key []byte) bool {
 	return len(r.partitions) > 0 && bytes.HasPrefix(key, r.partitions[len(r.partitions)-1].key)
 }
 
-// add takes the last partition's next key. Copy 0 brings an entry for each copy, which a stored one then replaces.
+// add appends the next stored row of the last partition. Copy 0 creates an entry for each copy that the input has. A
+// stored row with a higher copy number then replaces its entry.
 func (r *overRows) add(key []byte, page *statestore.Table, s statestore.Slot) {
 	w, numberAt := page.Words()[s:], len(key)-4
 	e := overEntry{data: r.keep(key, page.Blob(s, 0)), id: w[overID], keySize: uint32(len(key)), status: uint8(w[overStatus])}

@@ -23,23 +23,23 @@ type sortedRows struct {
 	plan       *overPlan
 	partitions []rowSpan
 	order      []sortedRow
-	rowOf      []int32 // by entry, if that is present
+	rowOf      []int32 // by present entry: its row
 
 	values []*columnar.Buffer // by overPlan.programs, and then by row
-	arrays []arrow.Array      // of the same
+	arrays []arrow.Array      // values, as arrays
 
 	peerGroup    []int32 // by row: numbers the runs of rows that tie in the order
-	peerStarts   []int32 // the first row of each, and then the number of rows
+	peerStarts   []int32 // the first row of each peer group, and then the number of rows
 	starts, ends []int32 // by row: its frame
 
 	counted       []int32 // the rows that match the condition of a positional call
-	countedBefore []int32 // by row: how many of them precede it
+	countedBefore []int32 // by row: how many counted rows precede it
 
 	eval     *verb.Evaluator
 	sorter   *verb.Sorter
 	decoded  []*columnar.Buffer
 	unsorted []*columnar.Buffer // like values, by sortedRow.index
-	keys     *columnar.Keys     // the sort keys, likewise
+	keys     *columnar.Keys     // the sort keys, by sortedRow.index
 	indexes  []int32
 }
 
@@ -62,7 +62,7 @@ func (s *sortedRows) frameOf(row int32) rowSpan {
 	return rowSpan{s.starts[row], max(s.starts[row], s.ends[row])}
 }
 
-// load replaces the rows.
+// load replaces the rows with the present entries of r, sorts them, and finds their frames.
 func (s *sortedRows) load(r *overRows) error {
 	s.list(r)
 	if len(s.order) == 0 {
@@ -94,7 +94,7 @@ func (s *sortedRows) list(r *overRows) {
 	}
 }
 
-// evaluate sets s.unsorted.
+// evaluate decodes the rows and runs the programs on them. It leaves the results in s.unsorted.
 func (s *sortedRows) evaluate(r *overRows) error {
 	resetAll(s.unsorted)
 	for rows := range slices.Chunk(s.order, verb.ResultBatch) {

@@ -13,14 +13,14 @@ import (
 
 // sessions implements session windows.
 //
-// The usual design keeps a list of sessions per key with a timer each, and merges on every row. Here
-// panes are as long as the gap, so a key's rows in one pane always belong to one session and nothing
-// is merged on arrival. Once the watermark is a gap past such a fragment's last row, it is merged
-// into the next pane if the key has a row there within the gap; otherwise the session is emitted.
+// The usual design keeps a list of sessions per key with a timer each, and merges on every row. Here panes are as long
+// as the gap, so a key's rows in one pane always belong to one session and nothing is merged on arrival. These rows
+// form a fragment. Once the watermark is a gap past a fragment's last row, the fragment is decided: it is merged into
+// the next pane if the key has a row there within the gap, and otherwise its session is emitted.
 //
 //  1. Once the watermark reaches a pane's end plus lateness, the pane gets no more rows or
 //     merges, so its order by last row is final.
-//  2. A decided fragment is removed from its pane, which is the progress of a pane that is decided in
+//  2. A decided fragment is removed from its pane, which records the progress of a pane that is decided in
 //     steps. An empty pane is dropped with its elements.
 type sessions struct {
 	windowState
@@ -31,7 +31,7 @@ type sessions struct {
 	keys     statekey.Builder
 	stale    []int64
 	pairs    aggfunc.Merge
-	// finished, if not nil, takes the finished sessions in place of the emitter.
+	// finished, if not nil, receives the finished sessions in place of the emitter.
 	finished func(t *statestore.Table, pane int64, over []statestore.Slot, out operators.Output) error
 }
 
@@ -94,7 +94,7 @@ func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitt
 	pane, found := s.panes.rows.First()
 	for ; found && s.windows.Due(pane, watermark); pane, found = s.panes.rows.First() {
 		end := s.windows.End(pane) - 1
-		limit := end // of last rows
+		limit := end // a fragment is due if its last row is at or before limit
 		if watermark != columnar.MaxTime {
 			limit = min(end, watermark-s.windows.Gap-s.windows.Lateness)
 		}
@@ -114,8 +114,9 @@ func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitt
 	return s.dropOrphans(pane)
 }
 
-// dropOrphans deletes what belongs to no fragment, given the first pane that has one. A restart can give a task
-// only partitions whose fragments in a pane were all decided, so not every pane is dropped by advance.
+// dropOrphans deletes the traces, index entries and elements that belong to no fragment. first is the first pane that
+// has a fragment. After a restart, a task may own only state partitions whose fragments in a pane were all decided, so
+// advance does not drop every pane.
 func (s *sessions) dropOrphans(first int64) error {
 	s.traces.DropBefore(first)
 	if s.order.index != nil {
@@ -158,8 +159,8 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 	return n, cmp.Or(removeAll(t, slots[:n]), stop)
 }
 
-// classify divides the first n fragments between s.pairs.Src, if the next pane continues them, and s.over.
-// It carries or counts their elements, which can fill the epoch before the last fragment.
+// classify appends each of the first n fragments to s.pairs.Src if the next pane continues it, and otherwise to
+// s.ended. It carries or counts their elements, which can fill the epoch before the last fragment.
 func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err error) {
 	m, next := &s.pairs, pane+s.windows.Gap
 	s.ended, m.Src = s.ended[:0], m.Src[:0]
@@ -214,7 +215,7 @@ func (s *sessions) carryOrCount(f, into fragment, merges bool) error {
 	return nil
 }
 
-// emit sends the results of the keys in s.over.
+// emit sends the results of the sessions in s.ended.
 func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c *resultEmitter) error {
 	if s.finished != nil {
 		return s.finished(t, pane, s.ended, out)
@@ -239,7 +240,7 @@ func (s *sessions) withinGap(before, f fragment) bool {
 	return s.time(f, spanFirst) < s.time(before, spanLast)+s.windows.Gap
 }
 
-// withinLongest reports whether a session that began at start may extend into a pane.
+// withinLongest reports whether `longest` allows a session that began at start to extend into a pane.
 func (s *sessions) withinLongest(start, pane int64) bool { return pane-start <= s.windows.Longest }
 
 // merge merges the fragments in s.pairs.Src into the next pane.

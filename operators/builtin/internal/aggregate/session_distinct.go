@@ -15,33 +15,33 @@ import (
 
 // sessionElements implements one count_distinct for sessions that span several panes.
 //
-// If elements moved on with their fragment, a session would cost the square of its length. So an
-// element moves once, from its pane to the namespace carriedElements, and stays there until the
-// session ends. Its key there is the session's name (the group's key and spanStart), then the value.
+// If elements moved from pane to pane with their fragment, a session would cost the square of its length. So an element
+// moves once, from its pane to the namespace carriedElements, and stays there until the session ends. Its key there is
+// the session's name, followed by the value. A session's name is the group's key and its spanStart word.
 //
 // A session can have more elements than fit in memory or in an epoch, so they are moved (drain) and
 // deleted (sweep) a page at a time.
 //
-//  1. A fragment's elements are those in its pane and those carried under its name. They can overlap.
+//  1. A fragment's elements are in its pane or carried under its name. An element can be in both places.
 //  2. The count in a fragment's row is exact only if the session began in its pane.
 //  3. The elements under a name in releasedElements belong to no session.
 type sessionElements struct {
 	rows, elements *statestore.Tables
-	word           uint32 // of the count
+	word           uint32 // the index of the count's word in a group
 	view           *statestore.View
 	closing        *windowCloser
-	seen           *statestore.Tables // scratch
-	sizes          *statestore.Table  // scratch: by name, the number of carried elements if they are many
+	seen           *statestore.Tables // scratch: the union of several fragments' elements
+	sizes          *statestore.Table  // scratch: by name, the number of carried elements if it reaches manyElements
 	lists          carriedLists
 
-	// removedTo is above the keys last removed from the namespace removedIn, which a range need not
-	// step over again.
+	// removedTo is the last key of the last full page that was removed from the namespace removedIn. The next range
+	// read starts there, so that it does not step over the deleted keys again.
 	removedTo []byte
 	removedIn int64
 
 	keys, one    statekey.Builder
 	cursor       statestore.Cursor
-	rest         []statestore.Slot // what drain has left in the pane
+	rest         []statestore.Slot // the elements that drain has left in the pane
 	under, found []statestore.Slot
 	sel, fresh   []int32
 	name, other  []byte
@@ -54,8 +54,8 @@ const (
 	releasedElements
 )
 
-// manyElements is the number of carried elements from which early results remember it, and do not
-// count them in every epoch.
+// manyElements is the number of carried elements from which a session's count is cached, so that early results do not
+// count the elements in every epoch.
 const manyElements = 32
 
 // openSessionElements returns the sessionElements of each count_distinct.
@@ -98,7 +98,8 @@ func (e *sessionElements) drain(f fragment) (err error) {
 	return nil
 }
 
-// carry keeps the elements of a fragment that is about to be merged into another.
+// carry moves the elements of a fragment that is about to be merged into another to carriedElements, under the name of
+// the merged session.
 func (e *sessionElements) carry(from, into fragment) error {
 	e.begin(from, into)
 	e.stage(e.elements.Lookup(from.pane), e.rest, len(e.group()))
@@ -114,8 +115,8 @@ func (e *sessionElements) carry(from, into fragment) error {
 	return e.insert(e.partition(from))
 }
 
-// finish returns the number of distinct elements of a session's last fragment, and deletes the
-// carried ones.
+// finish returns the number of distinct elements of a session, given its last fragment, and deletes the session's
+// carried elements.
 func (e *sessionElements) finish(f fragment) (uint64, error) {
 	e.begin(f)
 	e.stage(e.elements.Lookup(f.pane), e.rest, len(e.group()))
@@ -150,7 +151,7 @@ func (e *sessionElements) count(parts ...fragment) (uint64, error) {
 	return n + uint64(seen.Len()), err
 }
 
-// insert carries the staged elements.
+// insert adds the staged elements to carriedElements.
 func (e *sessionElements) insert(partition int32) error {
 	listed, err := e.lists.usable()
 	if err != nil {
@@ -197,8 +198,8 @@ func (e *sessionElements) size(partition int32, name []byte) (n uint64, err erro
 	return n, err
 }
 
-// release deletes the elements that are carried under a name, and returns their number. It leaves
-// all but a page of them to sweep.
+// release deletes the elements that are carried under a name, and returns their number. It deletes at most a page
+// itself, and leaves the others to sweep.
 func (e *sessionElements) release(partition int32, name []byte) (n uint64, err error) {
 	listed, err := e.lists.usable()
 	if err != nil {
@@ -312,9 +313,9 @@ func (e *sessionElements) begin(parts ...fragment) {
 // group returns the key of the session that begin has named.
 func (e *sessionElements) group() []byte { return e.name[:len(e.name)-8] }
 
-// stageCarried stages a fragment's carried elements, and reports true, if they are under another name
-// (e.other) than the session's. That takes a later run that finds a file with older data. A fragment that
-// begins in its pane has none, unless it can have been drained.
+// stageCarried stages a fragment's carried elements and reports true, if they are stored under a name (e.other) that
+// differs from the session's name. That happens only when a later run finds a file with older data. A fragment that
+// begins in its pane has no carried elements, unless drained is set because drain may have moved some.
 func (e *sessionElements) stageCarried(f fragment, drained bool) (found bool, err error) {
 	if !drained && !continued(e.rows.At(f.pane).Words()[f.slot:]) {
 		return false, nil
@@ -329,7 +330,8 @@ func (e *sessionElements) stageCarried(f fragment, drained bool) (found bool, er
 	return found, err
 }
 
-// stage queues elements under the session's name. Their values begin after prefix bytes.
+// stage queues elements in e.keys under the session's name. An element's value follows the first prefix bytes of its
+// key.
 func (e *sessionElements) stage(t *statestore.Table, slots []statestore.Slot, prefix int) {
 	for _, slot := range slots {
 		e.key = t.Key(e.key[:0], slot)

@@ -5,8 +5,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// carriedLists lists the slots of the carried elements by session name, until memory is short. Range
-// reads find the same, but keeping the table sorted for them slows long sessions by half.
+// carriedLists is an in-memory index of the carried elements' slots by session name. It is used until memory is short.
+// Range reads find the same slots, but keeping the table sorted for them slows long sessions by half.
 type carriedLists struct {
 	view, scratch *statestore.View
 	elements      *statestore.Tables
@@ -14,15 +14,15 @@ type carriedLists struct {
 
 	byName    map[string]*[]statestore.Slot // nil until first used
 	abandoned bool
-	evictions uint64 // of elements when the lists were built
+	evictions uint64 // elements.Evictions() when the lists were built
 	charged   int64
 }
 
 // listBytes is about the memory of an empty list, without its name.
 const listBytes = 80
 
-// usable reports whether the lists are complete. It builds them at first, and frees them for good once
-// slots can have moved or the memory is needed.
+// usable reports whether the lists are complete. The first call builds them. It frees them permanently once slots can
+// have moved or the memory is needed.
 func (l *carriedLists) usable() (bool, error) {
 	if l.abandoned {
 		return false, nil

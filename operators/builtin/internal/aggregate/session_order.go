@@ -13,10 +13,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sessionOrder finds the fragments of a closed pane as their last rows become due.
+// sessionOrder finds the fragments of a closed pane in the order in which their gaps elapse. It takes the place of a
+// timer for each session.
 //
-// A pane that is in memory is sorted there. One that is partly on disk is scanned once, in steps, to
-// fill an index in the namespace of the pane. Each state partition has
+// A pane that is in memory is sorted in memory. A pane that is partly on disk is scanned once, in steps, to fill an
+// index in the namespace of the pane. In each state partition the index has
 //
 //	last row's time (columnar.OrderedInt64), key -> nothing
 //	scanKey                                      -> the key at which the scan continues; none when done
@@ -31,10 +32,10 @@ type sessionOrder struct {
 	view    *statestore.View
 	closing *windowCloser
 
-	// These describe one pane, and can be derived again.
+	// These fields describe one pane, and can be rebuilt from state.
 	pane       int64
 	sorted     []statestore.Slot // the undecided fragments by last row; nil before they are sorted
-	evictions  uint64            // of rows when they were sorted
+	evictions  uint64            // rows.Evictions() when the fragments were sorted
 	partitions []partitionOrder
 
 	cursor       statestore.Cursor
@@ -43,7 +44,7 @@ type sessionOrder struct {
 	key, upTo    []byte
 }
 
-// partitionOrder is how far a state partition of a pane was decided. It spares stepping over
+// partitionOrder records how far a state partition of a pane has been decided, so that range reads need not step over
 // deleted rows.
 type partitionOrder struct {
 	indexed        bool   // the scan is known to be done
@@ -51,7 +52,7 @@ type partitionOrder struct {
 }
 
 const (
-	// orderSpace is the state space of the index, below that of traces.
+	// orderSpace is the state space of the index. It lies just below the space of traces.
 	orderSpace = statestore.OperatorSpaces - 2
 	// sessionPage is the number of fragments or elements that are handled at once.
 	sessionPage = 4096
@@ -60,7 +61,8 @@ const (
 // scanKey is above all entries.
 var scanKey = bytes.Repeat([]byte{0xff}, 8)
 
-// decider decides and removes the first n of some fragments. n is short only with an error.
+// decider merges or emits the first n of the given fragments, and removes them from their pane. n is less than
+// len(slots) only with an error.
 type decider func(slots []statestore.Slot) (n int, err error)
 
 func (o *sessionOrder) open(s *windowState, v *statestore.View) (err error) {
@@ -75,8 +77,8 @@ func (o *sessionOrder) open(s *windowState, v *statestore.View) (err error) {
 	return err
 }
 
-// each passes decide the fragments of a pane whose last row is at limit or before; all tells that
-// every row is. It reports whether the pane is known to be empty.
+// each calls decide with the fragments of a pane whose last row is at or before limit. all is set if that holds for
+// every fragment. It reports whether the pane is known to be empty.
 func (o *sessionOrder) each(pane, limit int64, all bool, decide decider) (empty bool, err error) {
 	if pane != o.pane {
 		o.pane, o.sorted = pane, nil
@@ -134,7 +136,7 @@ func (o *sessionOrder) first(pane int64) (slot statestore.Slot, known bool) {
 	return o.sorted[0], true
 }
 
-// eachByKey decides all fragments of a partition from a key on, and moves that key.
+// eachByKey decides all fragments of a state partition, starting at the key *from, which it advances.
 func (o *sessionOrder) eachByKey(t *statestore.Table, partition int32, from *[]byte, decide decider) (err error) {
 	for {
 		o.due, err = t.FetchRange(statestore.Span{Partition: partition, From: *from, Limit: sessionPage}, o.due[:0])
@@ -149,7 +151,7 @@ func (o *sessionOrder) eachByKey(t *statestore.Table, partition int32, from *[]b
 	}
 }
 
-// eachIndexed decides the due fragments of a partition from an entry on, and moves that entry.
+// eachIndexed decides the due fragments of a state partition, starting at the index entry *from, which it advances.
 func (o *sessionOrder) eachIndexed(t *statestore.Table, partition int32, from *[]byte, limit int64, decide decider) (err error) {
 	index := o.index.At(o.pane)
 	o.upTo = binary.BigEndian.AppendUint64(o.upTo[:0], columnar.OrderedInt64(limit+1))
@@ -196,7 +198,7 @@ func (o *sessionOrder) resolve(t, index *statestore.Table) error {
 	return nil
 }
 
-// scan reports whether a partition's index is complete. If needed is set, it first completes it.
+// scan reports whether a state partition's index is complete. If needed is set, it first completes the index.
 func (o *sessionOrder) scan(t *statestore.Table, partition int32, needed bool) (complete bool, err error) {
 	index, span := o.index.At(o.pane), statestore.Span{Partition: partition}
 	slot, begun, err := index.FetchKey(partition, scanKey)
@@ -233,7 +235,7 @@ func (o *sessionOrder) mark(index *statestore.Table, partition int32, from []byt
 	return index.SetBlob(slot, 0, from)
 }
 
-// enter adds entries for some fragments of t.
+// enter adds index entries for the given fragments of t.
 func (o *sessionOrder) enter(index, t *statestore.Table, slots []statestore.Slot) error {
 	o.keys.Reset()
 	for _, slot := range slots {
@@ -244,8 +246,8 @@ func (o *sessionOrder) enter(index, t *statestore.Table, slots []statestore.Slot
 	return err
 }
 
-// update enters fragments that got rows, if their pane has an index. A closed pane opens again when a
-// later run has more lateness, or finds a file with older data.
+// update adds index entries for fragments that have received rows, if their pane has an index. A closed pane reopens
+// when a later run has more `lateness`, or finds a file with older data.
 func (o *sessionOrder) update(pane int64, t *statestore.Table, slots []statestore.Slot) error {
 	if o.index == nil || o.index.Lookup(pane) == nil {
 		return nil

@@ -18,26 +18,26 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// totals runs an aggregate without a window. Its state is one group of tables, with the
-// number of rows in the first word of each key.
+// totals runs an aggregate without a window. Its state is in namespace 0, with a group per key whose first word counts
+// the key's rows. At the end of each epoch it retracts the old result of each changed key, and emits the new result.
 type totals struct {
 	verb.NoHooks
 	operator.Strays
 	compute    *computation
 	accs       []aggfunc.Accumulator
-	emitters   []aggfunc.Accumulator // accs, as they emit
+	emitters   []aggfunc.Accumulator // accs, wrapped to apply the masks of late calls
 	eval       *verb.Evaluator
 	validators validators
 	part       aggfunc.Input
 	partials   partialReader
 	rows       [2][]int32 // inserts and retractions
 	state      windowTables
-	finalizers []aggfunc.Finalizer     // of accs
-	readers    []aggfunc.ElementReader // likewise
+	finalizers []aggfunc.Finalizer     // the accumulators that implement Finalizer
+	readers    []aggfunc.ElementReader // the accumulators that implement ElementReader
 	limits     []float64               // by argument: the largest retractable value; 0 means no limit
 
 	silent    bool       // see Silence
-	retracted bool       // this instance may have retracted a row, so a key can be without rows
+	retracted bool       // this instance may have retracted a row, so a group can have no rows
 	only      *onlyGroup // nil unless this task has the row for no input
 
 	expires table.ExpiryPlan
@@ -46,10 +46,10 @@ type totals struct {
 	changed  []statestore.Changed
 	results  totalsResults
 	old, now []statestore.Slot // groups with a result at the start of the epoch, and at its end
-	oldKeys  []statestore.Slot // where the keys of old are now
+	oldKeys  []statestore.Slot // for each group in old, its slot in the present table
 	out      table.Changes
 	traces   table.Traces
-	contexts columnar.Traces // of the failed results
+	contexts columnar.Traces // the trace contexts of the failed results
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
@@ -203,7 +203,7 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 			}
 		}
 	}
-	return t.only.create(groups) // again, so that nothing is left of the retracted rows
+	return t.only.create(groups) // recreate the group, so that nothing is left of the retracted rows
 }
 
 // hasResult reports whether a group in state is a row of the table.
@@ -211,6 +211,7 @@ func (t *totals) hasResult(groups *statestore.Table, s statestore.Slot) bool {
 	return groups.Words()[s] != 0 || t.compute.emptyRow
 }
 
+// emit emits the changes of some groups. was holds their state at the start of the epoch.
 func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Changed, out operators.Output) error {
 	t.old = t.old[:0]
 	t.oldKeys = t.oldKeys[:0]
@@ -243,7 +244,8 @@ func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Change
 	return r.flush(&t.out, out)
 }
 
-// reportFailed reports the failures among the first results, which are those of slots and are encoded.
+// reportFailed reports the failures among the first len(slots) rows of t.results, which belong to slots. The results
+// must be encoded.
 func (t *totals) reportFailed(groups *statestore.Table, slots []statestore.Slot, out operators.Output) {
 	r := &t.results
 	t.contexts.Reset()
@@ -256,7 +258,8 @@ func (t *totals) reportFailed(groups *statestore.Table, slots []statestore.Slot,
 	}
 }
 
-// Silence leaves the results, and their failures, to one ScanTable. The engine calls it if only the final table is needed.
+// Silence stops the results, and their failures, until one final ScanTable. The engine calls it if only the final table
+// is needed.
 func (t *totals) Silence() { t.silent = true }
 
 // ScanTable implements operators.TableScanner. A result that has failed is no row of the table.
@@ -265,7 +268,7 @@ func (t *totals) ScanTable(out operators.Output) error {
 		return err
 	}
 	if t.silent && t.expiry == nil { // timers would outlast their keys
-		t.state.drop(0) // or it would be written to disk when later operators need the memory
+		t.state.drop(0) // otherwise the state would be written to disk when later operators need the memory
 	}
 	return nil
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An aggregate of a table without `by` has its one row even if the table has none, as in SQL: counts are 0, and
-// other functions null. Its group therefore stays in state without rows. State tells what readers have seen: a
-// group that is missing, at the first start or in the state of an older release, has not been emitted.
+// An aggregate of a table without `by` emits one row even if the table is empty, as in SQL: counts are 0, and other
+// functions are null. Its group therefore stays in state when it has no rows. State records what readers have seen: if
+// the group is missing, as at the first start or in the state of an older release, its row has not been emitted.
 
 // emptyColumn is 1 in the row for no input, and else 0. It exists only for expressions that would fail in that row.
 const emptyColumn = "no rows"
 
-// planEmptyRow gives the computation a result for no input. State and readers that are older than that rule
-// may need the types as they were; see spec.Value.NoEmptyRow.
+// planEmptyRow gives the computation a result for no input, which makes most columns nullable. The state and readers of
+// a pipeline from before that rule may need the old types; see spec.Value.NoEmptyRow.
 func (c *computation) planEmptyRow(compute spec.Value) {
 	columns := slices.Clone(c.columns)
 	for i := range columns {
@@ -82,7 +82,8 @@ func (c *computation) rowWhenEmpty(schema *columnar.Schema) *columnar.Batch {
 	return row
 }
 
-// EmptyRow returns the row for no input, or nil if there is none. The engine excuses its failures downstream.
+// EmptyRow returns the row for no input, or nil if there is none. The engine tolerates failures of that row in later
+// operators.
 func (t *totals) EmptyRow() *columnar.Batch {
 	if !t.compute.emptyRow {
 		return nil
@@ -106,7 +107,7 @@ func (emptiness) Emit(t *statestore.Table, slots []statestore.Slot, out *columna
 	}
 }
 
-// nullIfEmpty emits null for a group without rows. Most functions take it that a group has one.
+// nullIfEmpty emits null for a group without rows. Most functions assume that a group has a row.
 type nullIfEmpty struct{ aggfunc.Accumulator }
 
 func (n nullIfEmpty) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
@@ -134,7 +135,7 @@ func openOnlyGroup(v *statestore.View) *onlyGroup {
 	return &onlyGroup{partition: partition}
 }
 
-// create adds the group to state, unless it is there. It does nothing if g is nil.
+// create adds the group to state, unless it exists. It does nothing if g is nil.
 func (g *onlyGroup) create(groups *statestore.Table) error {
 	if g == nil {
 		return nil

@@ -38,7 +38,7 @@ func (t *totals) SearchDue(s *forecast.Search) error { return t.expiry.SearchDue
 // Keys implements table.Expiring.
 func (t *totals) Keys() *statestore.Table { return t.state.rows.At(0) }
 
-// Forget implements table.Expiring. FlushEpoch retracts the results, which need no elements.
+// Forget implements table.Expiring. FlushEpoch then retracts the keys' results, for which it needs no elements.
 func (t *totals) Forget(keys *statekey.Builder) error {
 	return t.state.forget(keys)
 }

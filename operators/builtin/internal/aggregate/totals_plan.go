@@ -49,7 +49,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 			if call.function.PlanArgs != nil {
 				err.Hint = "give it a Retract function where the program registers it"
 			}
-		case f.Positions && f.OverTable == nil && !in.EventTime[0]: // what works over a table needs no time
+		case f.Positions && f.OverTable == nil && !in.EventTime[0]: // a function that works over a table needs no event time
 			c.Errorf(call.pos, "event-time", "%s needs event time, which the input does not have", name).Hint = hints.EventTime
 		}
 	}

@@ -17,7 +17,7 @@ type totalsResults struct {
 	cols     []*columnar.Buffer
 	batch    columnar.Batch
 	computed []int         // the columns after the key
-	text     table.Encoded // of those, to compare rows
+	text     table.Encoded // the computed columns, encoded to compare rows
 	causes   []error       // by row: why the result failed
 	picked   []int32       // the rows to emit
 	key      []byte
@@ -34,7 +34,7 @@ func (r *totalsResults) reset() {
 	r.causes, r.picked = r.causes[:0], r.picked[:0]
 }
 
-// add appends the rows of the groups in slots of t, whose keys are in the slots keys of now.
+// add appends a row for each group in slots of t. It reads the groups' keys from the table now, at the slots in keys.
 func (r *totalsResults) add(t *statestore.Table, slots []statestore.Slot, now *statestore.Table, keys []statestore.Slot, accs []aggfunc.Accumulator) error {
 	var first, column int
 	fail := func(row int, cause error) {
@@ -68,8 +68,9 @@ func (r *totalsResults) encode() {
 	r.text.Of(&r.batch, r.computed)
 }
 
-// next returns the row of the group whose key is in the given slot, -1 if it has none. The rows of keys
-// begin at first. Groups must be requested in that order, and at counts those that were.
+// next returns the row of the group whose key is in the slot key, or -1 if the group has no row or its result has
+// failed. The rows that belong to keys begin at first. Groups must be requested in the order of keys; *at counts the
+// groups found so far.
 func (r *totalsResults) next(keys []statestore.Slot, first int, at *int, key statestore.Slot) int32 {
 	if *at == len(keys) || keys[*at] != key {
 		return -1
@@ -82,7 +83,7 @@ func (r *totalsResults) next(keys []statestore.Slot, first int, at *int, key sta
 	return int32(row)
 }
 
-// pick begins a row of changes, whose values flush adds; -1 is none.
+// pick begins a row in changes, whose values flush adds. It does nothing if row is -1.
 func (r *totalsResults) pick(changes *table.Changes, row int32, retract bool) {
 	if row >= 0 {
 		changes.Begin(retract)

@@ -18,26 +18,26 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// State spaces of a trailing aggregate. Those from table.ExpirySpace serve its expiry.
+// State spaces of a trailing aggregate. The spaces from table.ExpirySpace on belong to `expire`.
 const (
 	waitingSpace    = 0
 	trailBatchSpace = 1
 	trailKeyedSpace = 2  // and the next
-	lookaheadSpace  = 4  // and the next two
+	lookaheadSpace  = 4  // and the next two spaces
 	peerSpace       = 7  // and the next
-	runningSpace    = 32 // and those of its elements
+	runningSpace    = 32 // followed by the spaces of its elements
 )
 
-// history keeps what windows need of the rows that have been emitted.
+// history stores what later windows need from the rows that have been emitted, and computes each new row's results.
 type history interface {
 	table.Forgetful
 	open(v *statestore.View) error
 	// prepare must succeed before process is called for a watermark. It can return operators.ErrUnfinished.
 	prepare() error
-	// process adds a dense, sorted batch and puts out each row's results. values holds the programs'
-	// results. restarts, unless nil, marks the rows whose window has no earlier row, as their key has expired.
+	// process adds a dense, sorted batch and appends each row's results to out. values holds the programs' results.
+	// restarts, unless nil, marks the rows whose window has no earlier row, because their key has expired.
 	process(b *columnar.Batch, values []arrow.Array, restarts []bool, out trailOutput) error
-	// evict follows the processing of all rows before a time; pause does if only some were processed.
+	// evict is called after all rows before a time have been processed. pause is called instead if only some were.
 	evict(now int64) error
 	pause(now int64) error
 	// flush is called before every epoch ends.
@@ -45,8 +45,9 @@ type history interface {
 	discard()
 }
 
-// trailing runs an aggregate with trailing windows. Rows wait for the watermark, which sorts them, then
-// in the lookahead if there is one, and then enter the history.
+// trailing runs an aggregate with trailing windows, which emits each input row with the results of its own window. Rows
+// are buffered until the watermark passes them, which sorts them by event time. They then wait in the lookahead if the
+// window has `next`, and finally enter the history.
 type trailing struct {
 	verb.NoHooks
 	waiting, output *columnar.Schema
@@ -103,7 +104,7 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, waiting := counts.First(); waiting || t.window.Next > 0 { // rows can also wait from a version that called next
+	if _, waiting := counts.First(); waiting || t.window.Next > 0 { // rows can also remain from an earlier version that called next()
 		if t.ahead, err = openLookahead(ctx.State, t.window.Next, t.compute, t.pruner.Held, t.pruner.Columns(t.key), t.pruner.Columns(t.args)); err != nil {
 			return err
 		}
@@ -167,7 +168,8 @@ func (t *trailing) Watermark(now int64, out operators.Output) error {
 	return t.idle.Expire(now)
 }
 
-// release sorts the rows before one time, and calls fn with those before another, which may be earlier.
+// release moves the buffered rows before sorted into the lookahead, if there is one, and calls fn with the rows before
+// due. due is at most sorted.
 func (t *trailing) release(sorted, due int64, fn func(b *columnar.Batch) error) error {
 	if t.ahead == nil {
 		return t.rows.Release(due, fn)

@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailHistory is the history of windows with a length. It keeps the rows that they may still contain, and
-// computes each new row's results in a trail.
+// trailHistory is the history of trailing windows that have a length, in time (`last`) or in rows (`last_rows`, a count
+// window). It stores the rows that later windows may still contain, and computes each new row's results in a trail.
 //
 // While all rows fit, the trail has them all and state holds them in batches (trailStore), which is
 // fastest. Once memory is short, the batches move to a layout by key (trailKeyed), and the trail becomes
@@ -46,15 +46,15 @@ type trailHistory struct {
 	nextRank int64
 	all      []int32 // 0, 1, 2, ...
 
-	// These serve processByKey.
-	heads, earlier []statestore.Slot // by row: its key's head in the row's pane, and in the one before
+	// Scratch space of processByKey.
+	heads, earlier []statestore.Slot // by row: its key's head in the row's pane; by key: its head in the previous pane
 	order          []uint64          // head<<32 | row
 	rows, firsts   []int32           // rows by key, and the first row of each key
 	places         []int32           // by row: its index in grouped
 	grouped        []*columnar.Buffer
 }
 
-// rankKey names the value in each state partition that pause writes.
+// rankKey is the key under which pause stores nextRank in each state partition.
 var rankKey = []byte("rank")
 
 // errMemoryShort ends the loading of batches that do not fit.
@@ -112,7 +112,8 @@ func (h *trailHistory) prepare() error {
 	}
 }
 
-// load gives the trail the stored batches, unless it has them. It returns errPressed if they do not fit.
+// load queues the stored batches in the trail, unless it has done so before. It returns errMemoryShort if they do not
+// fit.
 func (h *trailHistory) load() error {
 	if h.view.Pressed() {
 		return errMemoryShort
@@ -136,8 +137,8 @@ func (h *trailHistory) load() error {
 	return h.trail.sortQueue()
 }
 
-// emptyCacheIfPressed empties the cache if memory is short: tables do not shrink, so evicting some keys would free
-// nothing. A cache that is little more than one key stays, or that key would be read again and again.
+// emptyCacheIfPressed empties the cache if memory is short. Tables do not shrink, so evicting only some keys would free
+// nothing. A cache that holds little more than one key stays, since that key would otherwise be read repeatedly.
 func (h *trailHistory) emptyCacheIfPressed() error {
 	if h.trail.size() <= h.largest+h.largest/4 || !h.view.Pressed() {
 		return nil
@@ -167,8 +168,8 @@ func (h *trailHistory) process(b *columnar.Batch, values []arrow.Array, restarts
 	return h.trail.process(h.all[:b.Rows], h.batches.write, out)
 }
 
-// processByKey takes the rows of one key together, so that a key is read and written once per batch and
-// pane, and only that key must fit.
+// processByKey processes the rows of each key together, so that a key is read and written once per batch and pane, and
+// only that key's window must fit in memory.
 func (h *trailHistory) processByKey(b *columnar.Batch, out trailOutput) error {
 	for _, c := range h.grouped {
 		c.Reset(c.Type)
@@ -280,8 +281,8 @@ func (h *trailHistory) cache(b *columnar.Batch, rows []int32, pane int64, head, 
 	return h.trail.sortQueue()
 }
 
-// pause is evict for a watermark whose rows were not all processed. The step may have ended among rows
-// of one time, so it stores the next rank, with which a restart must continue.
+// pause is like evict for a watermark whose rows were not all processed. The step may have ended among rows with the
+// same time, so pause also stores nextRank, with which a restart must continue.
 func (h *trailHistory) pause(now int64) error {
 	rank := binary.BigEndian.AppendUint64(nil, uint64(h.nextRank))
 	for _, p := range h.view.Partitions() {

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Keys implements table.Forgetful. Only the keys of count windows expire, and are then stored by key.
+// Keys implements table.Forgetful. `expire` applies here only to `last_rows`, and all rows are then stored by key.
 func (h *trailHistory) Keys() *statestore.Table { return h.keyed.heads.At(0) }
 
 // Forget implements table.Forgetful.

@@ -14,11 +14,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// lookahead computes next. It takes rows in order, and holds each until the time bound has passed it.
+// lookahead computes next(). It receives rows in order, and holds each row until the watermark is the window's `next`
+// past it.
 //
-// A row could leave as soon as its successor is known, but rows of different keys would then overtake
-// each other. So all wait equally long. Meanwhile each has a number within its key, and a mailbox under
-// that number, into which later rows put their values.
+// A row could leave as soon as its successor is known, but rows of different keys would then overtake each other. So
+// all rows wait equally long. Meanwhile each row has a sequence number within its key, and a mailbox under that number:
+// a state entry into which later rows put their values.
 //
 //	counts     key         -> the last number, how many rows wait
 //	mailboxes  key, number -> the row's event time; a blob for each call, absent until a value comes
@@ -46,7 +47,7 @@ type nextCall struct {
 	values         *columnar.Buffer
 }
 
-// Words of a count.
+// The words of a key's entry in lookahead.counts.
 const (
 	lastNumber = iota
 	waitingRows
@@ -57,7 +58,8 @@ const mailboxSpace = lookaheadSpace + 2
 
 var errNoMailbox = errors.New("aggregate: a row that waits for the next one has lost its state")
 
-// openLookahead opens a lookahead for rows of a schema. key lists its key columns, args that of each program.
+// openLookahead opens a lookahead for rows of a schema. key lists the key columns, and args has the column of each
+// program's result.
 func openLookahead(v *statestore.View, bound int64, c *computation, schema *columnar.Schema, key, args []int) (l *lookahead, err error) {
 	l = &lookahead{bound: bound, numbers: columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0)}
 	for i, k := range c.calls {
@@ -87,7 +89,7 @@ func mailboxLayout(calls int) statestore.Layout {
 	return statestore.Layout{Words: 1 + calls, Blobs: calls}
 }
 
-// add takes a dense, sorted batch, and gives its values to the rows that wait for them.
+// add buffers a dense, sorted batch, and delivers its values to the earlier rows that wait for them.
 func (l *lookahead) add(b *columnar.Batch) error {
 	counts, err := l.countsOf(b)
 	if err != nil {
@@ -126,7 +128,7 @@ func (l *lookahead) countsOf(b *columnar.Batch) (*statestore.Table, error) {
 	return counts, counts.Upsert((*statestore.Keys)(b.Keys), l.all[:b.Rows], l.slots)
 }
 
-// address returns the keys of the mailboxes that lie some rows before those of b.
+// address returns, for each row of b, the key of the mailbox whose number is the row's number minus before.
 func (l *lookahead) address(b *columnar.Batch, numbers []int64, before int) *statekey.Builder {
 	l.keys.Reset()
 	var suffix [8]byte
@@ -157,7 +159,8 @@ func (l *lookahead) deliver(b *columnar.Batch, i int) error {
 	return nil
 }
 
-// release is like rowbuffer.Rows.Release. During a call of fn, the values of l.calls are its batch's results.
+// release is like rowbuffer.Rows.Release. During a call of fn, the values of l.calls hold the results of next() for
+// fn's batch.
 func (l *lookahead) release(t int64, fn func(b *columnar.Batch) error) error {
 	return l.rows.Release(t, func(b *columnar.Batch) error {
 		last := len(b.Cols) - 1

@@ -15,21 +15,22 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Blobs of the results of a key and time.
+// The blobs of an entry in peerRows.results.
 const (
-	peerValues  = iota // of each call, columnar.Buffer.Encode
+	peerValues  = iota // the result of each call, encoded by columnar.Buffer.Encode
 	peerFailure        // the text of an error, or absent
 	peerBlobs
 )
 
 var errNoPeer = errors.New("aggregate: a row that waits for its peers has lost its state")
 
-// peerRows gives the rows of one key and time the results of the last of them. Any number of rows can have one time,
-// and batches and steps end among them. So rows wait a second time, until all that a watermark releases have
-// their results. Unless that takes steps, nothing here outlasts the epoch.
+// peerRows gives peers, which are rows with the same key and event time, the results of the last peer. Any number of
+// rows can have one time, and a batch or a step can end among them. So rows are buffered a second time, until all rows
+// that a watermark releases have their results. This state outlasts the epoch only if the watermark takes several
+// steps.
 type peerRows struct {
 	output  *columnar.Schema
-	calls   []int // those that depend on where the window ends
+	calls   []int // the calls whose results depend on where the window ends
 	inputs  int   // the number of columns before the calls'
 	rows    *rowbuffer.Rows
 	results *statestore.Tables // by key and time
@@ -50,7 +51,7 @@ func openPeerRows(v *statestore.View, c *computation, output *columnar.Schema, k
 	}
 	columns := slices.Clone(output.Columns)
 	for i := range columns {
-		columns[i].Type.Nullable = true // it may be pruned, or have failed
+		columns[i].Type.Nullable = true // the column may be pruned, or its call may have failed
 	}
 	held, err := columnar.NewSchema(columns...)
 	if err != nil {
@@ -73,7 +74,8 @@ func (p *peerRows) address(b *columnar.Batch) *statekey.Builder {
 	return &p.keys
 }
 
-// add takes a dense, sorted batch of the output. computed holds its results by call, and errs is sorted by row.
+// add buffers a dense, sorted batch of the output, and stores the latest results for each key and time. computed holds
+// the batch's results by call, and errs is sorted by row.
 func (p *peerRows) add(b *columnar.Batch, computed []*columnar.Buffer, errs []verb.Failure) error {
 	results := p.results.At(0)
 	slots, err := p.address(b).Upsert(results)

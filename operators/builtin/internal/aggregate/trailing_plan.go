@@ -123,7 +123,7 @@ func trailingKeeps(w window.Trailing, expire int64) string {
 	return text
 }
 
-// trailingSchema returns the input's columns and those of compute.
+// trailingSchema returns the input's columns followed by the computed columns.
 func trailingSchema(c *verb.Reader, compute *computation) *columnar.Schema {
 	list, before := c.Get("compute"), c.ErrorCount()
 	for _, e := range list.Map {
@@ -138,8 +138,8 @@ func trailingSchema(c *verb.Reader, compute *computation) *columnar.Schema {
 	return output
 }
 
-// waitingColumns describes the rows that a trailing aggregate buffers: the input columns, then the computed arguments, so
-// that a row fails on arrival, and then the flags of late calls.
+// waitingColumns describes the rows that a trailing aggregate buffers: the input columns, the computed arguments, and
+// the flags of late calls. Arguments are computed before buffering, so that a bad row fails on arrival.
 type waitingColumns struct {
 	schema   *columnar.Schema
 	args     []int // the column of each program, and then of each flag

@@ -27,9 +27,9 @@ import (
 // when most stored rows are obsolete, the live rows of the oldest pane are rewritten.
 type trailStore struct {
 	tables *statestore.Tables
-	length int64 // of a pane: microseconds; 0 if the window is a number of rows
-	// horizon is a time that no later window reaches. Panes that end by then are not written, since
-	// the epoch would only drop them: in a quiet stream that would be a table for each row.
+	length int64 // the length of a pane in microseconds; 0 if the window is a number of rows
+	// horizon is a time that no later window reaches. Panes that end by then are not written, since the same epoch
+	// would drop them. In a sparse stream that would cost a table for each row.
 	horizon int64
 	next    uint64
 
@@ -41,7 +41,7 @@ type trailStore struct {
 	all   int
 
 	partitions []int32
-	removeSpan statestore.Span // what take has left of the pane taken
+	removeSpan statestore.Span // the part of removePane that removeBatches has not yet removed
 	removePane int64
 	cursor     statestore.Cursor
 	slots      []statestore.Slot

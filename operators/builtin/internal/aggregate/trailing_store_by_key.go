@@ -14,12 +14,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailKeyed is the layout for rows that do not all fit in a trail. It finds the rows of one key.
+// trailKeyed is the state layout for rows that do not all fit in memory. It can read the rows of a single key.
 //
-// A state key per row would take a range read for every key that is not in memory, even a new one, and
-// ranges are read one at a time and without Bloom filters. So a key has a head, found by a batched
-// look-up, which holds its latest rows. Most of a large number of keys have no others. Once these rows
-// fill a chunk they are sealed, so that an epoch rewrites little of a long window.
+// A state key per row would need a range read for every key that is not in memory, even a new key, and ranges are read
+// one at a time and without Bloom filters. So each key has a head: a state entry that holds the key's latest rows, and
+// is found by a batched look-up. When there are many keys, most have no other rows. Once a head's rows reach chunkBytes
+// they are sealed into a chunk, so that an epoch rewrites little of a long window.
 //
 //	head   key                      -> the words below, rows
 //	chunk  key, headLast, its index -> rows
@@ -36,7 +36,7 @@ type trailKeyed struct {
 	heads, chunks *statestore.Tables
 	expiry        trailExpiry
 
-	// The head between begin and end.
+	// The head that begin has selected, and its rows until end stores them.
 	pane int64
 	head statestore.Slot
 	rows []byte
@@ -63,8 +63,8 @@ var headLayout = statestore.Layout{Words: headWords + 1, Blobs: 1}
 // key against the number of chunks.
 const chunkBytes = 512
 
-// open opens the heads in a space and the chunks in the next. Each of the panes of unit microseconds
-// will lie within one pane of its own.
+// open opens the heads in a space and the chunks in the next space. unit is the length of trailStore's panes in
+// microseconds. Each of those panes lies within one pane of k.
 func (k *trailKeyed) open(v *statestore.View, space uint8, w window.Trailing, unit int64) (err error) {
 	k.window = w
 	if !w.Rows {
@@ -92,8 +92,8 @@ func (k *trailKeyed) last(pane int64, head statestore.Slot) int64 {
 	return columnar.FromOrderedInt64(k.heads.At(pane).Words()[head+headLast])
 }
 
-// read calls fn with each row of a head's key in a pane whose time or number is in (after, upTo]. The
-// entries are valid until forget. After each chunk it calls done, and stops if that fails.
+// read calls fn with each row of a head's key in a pane whose time or number is in (after, upTo]. The entries are valid
+// until releaseCopies. After each chunk it calls done, and stops if that fails.
 func (k *trailKeyed) read(pane int64, head statestore.Slot, after, upTo int64, fn func(at int64, entry []byte), done func() error) error {
 	if k.last(pane, head) <= after {
 		return nil
@@ -128,7 +128,7 @@ func (k *trailKeyed) read(pane int64, head statestore.Slot, after, upTo int64, f
 	return decode(heads.Blob(head, 0))
 }
 
-// copy returns a copy of rows that is valid until forget.
+// copy returns a copy of rows that is valid until releaseCopies.
 func (k *trailKeyed) copy(rows []byte) []byte {
 	if len(rows) > cap(k.copied)-len(k.copied) {
 		k.copied = make([]byte, 0, max(len(rows), 32*chunkBytes))
@@ -148,7 +148,7 @@ func (k *trailKeyed) span(heads *statestore.Table, head statestore.Slot, after, 
 	return statestore.Span{Partition: heads.Partition(head), From: k.lower, To: k.upper}
 }
 
-// nextEntry splits the first row off.
+// nextEntry decodes the first row of a head or chunk, and returns the remaining rows.
 func nextEntry(rows []byte) (generation uint64, at int64, entry, rest []byte, err error) {
 	src := unpack.Reader{Src: rows}
 	generation = src.Uvarint()
@@ -214,8 +214,8 @@ func (k *trailKeyed) trim(upTo int64) error {
 	return nil
 }
 
-// seal moves the rows of the selected head to a new chunk, and deletes the chunks that a count window
-// has left since the last one.
+// seal moves the rows of the selected head to a new chunk. For a count window it also deletes the chunks that have left
+// the window since the previous seal.
 func (k *trailKeyed) seal(heads *statestore.Table) error {
 	w, chunks := heads.Words()[k.head:], k.chunks.At(k.pane)
 	if k.window.Rows && w[headChunks] > 0 {

@@ -9,12 +9,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailExpiry tells which of trailKeyed's rows trailStore would have dropped by now.
+// trailExpiry decides which of trailKeyed's rows trailStore would have dropped by now. It is unrelated to `expire`.
 //
-// The layout by key has longer panes, so it keeps rows longer. No window reaches them while the
-// watermark only rises. But a later run may begin with a file of older data, whose results must not
-// depend on the layout. One floor will not do, since that file's own rows are stored below it. So a row
-// carries its generation, and a row below the floor begins a new one.
+// The layout by key has longer panes, so it keeps rows longer. No window reaches those rows while the watermark only
+// rises. But a later run may begin with a file of older data, whose results must not depend on the layout. So rows
+// before a time, the floor, count as deleted. One floor is not enough, since that file's own rows are stored below it.
+// So each row carries a generation, and a new row below the floor begins a new generation.
 type trailExpiry struct {
 	view       *statestore.View
 	partitions []trailFloors
@@ -26,7 +26,7 @@ type trailFloors struct {
 	steps   []trailStep // generations ascend and floors descend; never empty
 }
 
-// trailStep expires the rows before floor, from a generation up to that of the next step.
+// trailStep expires the rows before floor. It applies from its generation up to the generation of the next step.
 type trailStep struct {
 	generation uint64
 	floor      int64
@@ -59,7 +59,7 @@ func (e *trailExpiry) open(v *statestore.View) error {
 	return nil
 }
 
-// expired reports whether a stored row is gone.
+// expired reports whether a stored row counts as deleted.
 func (e *trailExpiry) expired(partition int32, generation uint64, at int64) bool {
 	steps := e.partitions[partition].steps
 	i := len(steps) - 1

@@ -12,8 +12,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trail holds keys' recent rows in memory: those in a key's last row's window, or possibly in the
-// next one's. It is derived from the state that a trailHistory keeps.
+// trail computes sliding windows per row. It holds each key's recent rows in memory: the rows in the window of the
+// key's last row, which may also be in the window of its next row. It is derived from the state that a trailHistory
+// keeps.
 //
 // It uses the two-stacks algorithm instead of recomputing each window. Every row has a
 // partial aggregate. Up to a split, each partial is merged with all later ones; after the
@@ -23,9 +24,9 @@ import (
 //	states     1-4  2-4  3-4    4 |
 //	recent                        | 5-6       the window of rows 3 to 6 is 3-4 and 5-6
 //
-// When the window's start passes the split, the split moves to the last row. Each row is merged a few
-// times, however long the window. Functions need not support retraction, which none could for floats.
-// Those with large partials, such as sets and histograms, have an aggfunc.Tracker instead.
+// When the window's start passes the split, the split moves to the last row. Each row is merged a few times, however
+// long the window. Functions need not support retraction, which could not be exact for floats. Functions with large
+// partials, such as sets and histograms, use an aggfunc.Tracker instead.
 //
 //  1. Rows arrive in window order (event time, or row number within the key), so a window's
 //     rows are contiguous.
@@ -41,18 +42,19 @@ type trail struct {
 	rows   []trailRow        // index 0 is unused
 	unused []int32           // free list for rows
 
-	paneLength int64        // of visits; 0 if idle keys are not evicted
+	paneLength int64        // the length of the panes in visits; 0 if idle keys are not evicted
 	visits     []trailVisit // by ascending pane
 	queued     trailQueue
 
 	batch  columnar.Batch // see begin
 	values []arrow.Array
-	// restarts tells, by row of the batch, that its key has expired before it; nil if keys never do.
+	// restarts marks the rows of the batch whose key has expired since its previous row. It is nil if keys never
+	// expire.
 	restarts []bool
 
 	trackers   []aggfunc.Tracker
 	tracked    []trackedCall   // by call
-	distinct   []trailDistinct // those of the trackers whose values are stored after the partial
+	distinct   []trailDistinct // the trackers of count_distinct, whose values are stored after the partial
 	trackedRow aggfunc.TrackedRow
 	slot       [1]statestore.Slot
 	scratch    *statestore.View
@@ -67,20 +69,20 @@ type trail struct {
 // trailWriter stores the entry of a batch's row.
 type trailWriter func(keys *columnar.Keys, row int32, at int64, entry []byte) error
 
-// trailOutput takes the results of rows: a value in each call's buffer. A result that fails is null,
-// and is reported to fail.
+// trailOutput receives the results of rows: a value in each call's buffer. A result that fails is null, and is reported
+// to fail.
 type trailOutput struct {
 	results []*columnar.Buffer
 	fail    func(row int32, call int, cause error)
 }
 
-// Words of a key.
+// The words of a key in trail.keys. The first three are indexes into trail.rows.
 const (
-	trailHead   = iota // its oldest row
-	trailTail          // the last one
+	trailHead   = iota // the key's oldest row
+	trailTail          // the key's newest row
 	trailSplit         // the last of the older rows; 0 if there are none
 	trailRecent        // the partial of the rows after the split
-	trailAt            // of the last row
+	trailAt            // the time or number of the newest row
 	trailSeen          // the pane of the last row
 	trailWords
 )
@@ -88,7 +90,7 @@ const (
 // trailRow is a row of a trail.
 type trailRow struct {
 	at     int64 // event time, or the row's number within its key
-	next   int32 // of the same key
+	next   int32 // the next row of the same key
 	state  statestore.Slot
 	merged bool // state covers all later rows up to the split
 }
@@ -145,7 +147,7 @@ func (t *trail) reset(v *statestore.View, paneLength int64) error {
 	return nil
 }
 
-// openTrackers creates a tracker for each call that needs one, or shares that of an earlier call.
+// openTrackers creates a tracker for each call that needs one, or shares an earlier call's tracker.
 func (t *trail) openTrackers() error {
 	elements, err := t.scratch.Tables(trailElements, aggfunc.TrackedLayout)
 	if err != nil {
@@ -192,8 +194,8 @@ func (t *trail) last(partition int32, key []byte) (at int64, found bool) {
 	return int64(t.keys.Words()[slot+trailAt]), true
 }
 
-// begin announces the dense batch that process reads from. rows lists its rows, values holds the
-// programs' results, and first and last break ties by ranks.
+// begin sets the dense batch that process reads from. rows lists its rows, and values holds the programs' results. The
+// functions first() and last() break ties by ranks.
 func (t *trail) begin(b *columnar.Batch, rows []int32, values []arrow.Array, restarts []bool, ranks *columnar.Positions) {
 	t.batch = *b
 	t.values = values
@@ -202,7 +204,7 @@ func (t *trail) begin(b *columnar.Batch, rows []int32, values []arrow.Array, res
 	t.states.part.Split(rows)
 }
 
-// process adds some rows of the batch, in window order, and puts out the results of each.
+// process adds some rows of the batch, in window order, stores them, and appends each row's results to out.
 func (t *trail) process(rows []int32, store trailWriter, out trailOutput) error {
 	if err := t.lift(rows); err != nil {
 		return err
@@ -230,7 +232,8 @@ func (t *trail) process(rows []int32, store trailWriter, out trailOutput) error 
 	return nil
 }
 
-// emit appends the results of a key's window, which has rows. During a call of failed, *call is the one that fails.
+// emit appends the results of a key's window, which must have rows. While failed runs, *call is the index of the call
+// that has failed.
 func (t *trail) emit(key statestore.Slot, results []*columnar.Buffer, call *int, failed func(int, error)) (err error) {
 	if t.slot[0], err = t.result(key); err != nil {
 		return err
@@ -248,7 +251,7 @@ func (t *trail) emit(key statestore.Slot, results []*columnar.Buffer, call *int,
 	return nil
 }
 
-// lift finds the partial, the elements and the key of each row.
+// lift computes the partial and the distinct elements of each row, and upserts the row's key.
 func (t *trail) lift(rows []int32) (err error) {
 	if t.lifted, err = t.states.lift(&t.batch, rows, t.values, t.lifted[:0]); err != nil {
 		return err
@@ -331,7 +334,8 @@ func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at 
 	return err
 }
 
-// releaseLast frees the partial of a key's last row. It is needed only if the window loses some rows, but not all.
+// releaseLast frees the partial of a key's last row. A row's own partial is needed only if the window can lose some of
+// its rows and keep others.
 func (t *trail) releaseLast(key statestore.Slot) error {
 	r := &t.rows[t.keys.Words()[key+trailTail]]
 	state := r.state

@@ -96,7 +96,7 @@ func (s *partials) words(slot statestore.Slot) (words, texts []uint64) {
 	return all[:l.Words-l.Blobs], all[l.Words-l.Blobs:]
 }
 
-// lift creates a partial for some rows of a batch; values holds the programs' results.
+// lift creates one partial for each of the given rows of a batch; values holds the programs' results.
 func (s *partials) lift(b *columnar.Batch, rows []int32, values []arrow.Array, dst []statestore.Slot) ([]statestore.Slot, error) {
 	dst, err := s.alloc(len(rows), dst)
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/unpack"
 )
 
+// This file encodes the rows of a trail for state, and restores stored rows to a trail.
+
 // trailRecord is a stored row. Its entry is
 //
 //	event time or number (varint)
@@ -23,7 +25,7 @@ type trailRecord struct {
 // trailQueue holds the stored rows that wait to be restored to a trail.
 type trailQueue struct {
 	records []trailRecord
-	passed  int // records that were restored or skipped
+	passed  int // the number of records that were restored or skipped
 	// A record counts against the budget with about the memory that it takes once restored, so that
 	// state that is too large is noticed while it is read.
 	owed, charged int64
@@ -58,8 +60,8 @@ func (t *trail) chargeQueue() error {
 	return t.scratch.Charge(more)
 }
 
-// sortQueue orders the queued rows, and those of one time as they were stored, which previous relies on.
-// Those of a count window wait for nothing, and are restored.
+// sortQueue sorts the queued rows. Rows with the same time keep their stored order, which previous() relies on. The
+// rows of a count window need not wait for the input to reach their time, and are restored at once.
 func (t *trail) sortQueue() error {
 	slices.SortStableFunc(t.queued.records, func(a, b trailRecord) int { return cmp.Compare(a.at, b.at) })
 	if !t.window.Rows {
@@ -68,7 +70,7 @@ func (t *trail) sortQueue() error {
 	return t.restore(0, math.MaxInt64)
 }
 
-// restore takes the queued rows up to a time or number, and adds those beyond after to the trail.
+// restore removes the queued rows up to the time or number upTo, and adds the rows later than after to the trail.
 func (t *trail) restore(after, upTo int64) error {
 	q := &t.queued
 	for ; q.passed < len(q.records) && q.records[q.passed].at <= upTo; q.passed++ {

@@ -6,6 +6,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file moves the start of a key's window in a trail, and merges the window's partials.
+
 // expire removes a key's rows up to a time or row number from its window.
 func (t *trail) expire(key statestore.Slot, upTo int64) error {
 	k := t.keys.Words()[key:]
@@ -61,12 +63,12 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 	return window, nil
 }
 
-// fewRows is the most rows with list-valued partials that are all merged at once.
+// fewRows is the largest number of rows with list-valued partials that older merges in full.
 const fewRows = 32
 
-// older returns the partial of the rows from from to split. For many list-valued partials
-// it merges only every sqrt(n)-th row, to keep few long lists; the others are merged when
-// the window reaches them.
+// older returns the merged partial of the rows between from and split, inclusive. If there are many list-valued
+// partials, it keeps the merge only at every sqrt(n)-th row, so that few long lists exist. The other rows are merged
+// when the window reaches them.
 func (t *trail) older(from, split int32) (statestore.Slot, error) {
 	if t.rows[from].merged {
 		return t.rows[from].state, nil

@@ -14,15 +14,15 @@ import (
 // maxRunningElements is the number of state spaces that running totals have for elements.
 const maxRunningElements = paneSpace - runningSpace - elementSpace
 
-// running is the history of `last: unlimited`. No row ever leaves such a window, so a key needs only
-// its group, as in totals, whose first word counts the rows.
+// running is the history of `last: unlimited`. No row ever leaves such a window, so a key needs only one group, as in
+// totals. The group's first word counts its rows.
 //
-// A row's result is that of its group just after the row was added. Accumulators work on many rows at
-// once, so a batch is cut into stretches in which no key repeats.
+// A row's result is the result of its group just after the row was added. Accumulators work on many rows at once, so a
+// batch is cut into segments in which no key repeats.
 type running struct {
 	compute *computation
 	accs    []aggfunc.Accumulator
-	results []aggfunc.Accumulator // accs, as they emit
+	results []aggfunc.Accumulator // accs, wrapped to apply the masks of late calls
 	state   windowTables
 	part    aggfunc.Input
 	batch   columnar.Batch
@@ -30,8 +30,8 @@ type running struct {
 
 	all     []int32
 	groups  []statestore.Slot // by row
-	segment uint64            // the number of the current stretch
-	seenIn  []uint64          // by Table.Number of a group: the last stretch that had it
+	segment uint64            // the number of the current segment
+	seenIn  []uint64          // by Table.Number of a group: the last segment with a row of the group
 }
 
 func newRunning(c *computation) *running {
@@ -74,7 +74,8 @@ func (r *running) process(b *columnar.Batch, values []arrow.Array, restarts []bo
 	return nil
 }
 
-// endOfSegment returns the first row after from whose key has a row since from, or the end of the batch.
+// endOfSegment returns the end of the segment that begins at from: the first row that repeats a key, or the end of the
+// batch.
 func (r *running) endOfSegment(from int) int {
 	r.segment++
 	for row := from; row < len(r.groups); row++ {
@@ -90,7 +91,8 @@ func (r *running) endOfSegment(from int) int {
 	return len(r.groups)
 }
 
-// add adds the stretch in r.part. A row ranks by its number, so that first and last break ties as the window does.
+// add accumulates the segment in r.part. A row's number within its key serves as its position, so that first() and
+// last() break ties in window order.
 func (r *running) add(values []arrow.Array, restarts []bool) error {
 	p := &r.part
 	for j, row := range p.Rows {
@@ -106,7 +108,7 @@ func (r *running) add(values []arrow.Array, restarts []bool) error {
 	return r.compute.addTo(r.accs, p, values)
 }
 
-// empty makes an upserted group like a new one.
+// empty resets an upserted group and removes its elements.
 func (r *running) empty(s statestore.Slot, partition int32, key []byte) error {
 	l := r.compute.layout
 	clear(r.part.Table.Words()[s:][:l.Words-l.Blobs])

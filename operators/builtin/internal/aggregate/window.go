@@ -32,18 +32,19 @@ type aggregate struct {
 	partials   partialReader
 
 	strategy  windowStrategy // nil for tumbling windows without fill or early results
-	early     earlyStrategy  // strategy, if it emits early results; else nil
-	sessions  *sessions      // strategy or its part, for session windows; else nil
+	early     earlyStrategy  // the strategy, if it emits early results; else nil
+	sessions  *sessions      // the strategy or a part of it, for session windows; else nil
 	filled    bool           // empty windows have results
 	watermark int64          // used only to detect late rows
 }
 
-// windowState is the panes or windows that the aggregate fills, and all that a strategy knows.
+// windowState holds the panes or windows into which the aggregate accumulates rows. It is all that a windowStrategy
+// sees of the operator.
 type windowState struct {
 	windows window.Assigner
 	compute *computation
 	accs    []aggfunc.Accumulator
-	results []aggfunc.Accumulator // accs, as they emit
+	results []aggfunc.Accumulator // accs, wrapped to apply the masks of late calls
 	panes   *windowTables
 	traces  *table.Traces
 	closing *windowCloser
@@ -76,7 +77,7 @@ func (s *windowState) emit(label int64, groups *statestore.Table, out operators.
 	})
 }
 
-// discard is that of the strategies that derive no state of their own.
+// discard implements windowStrategy for the strategies that derive nothing from state.
 func (windowState) discard() {}
 
 // windowStrategy turns a windowState into results.
@@ -91,11 +92,12 @@ type windowStrategy interface {
 // earlyStrategy is a windowStrategy that also emits the results of open windows.
 type earlyStrategy interface {
 	emitChanges(operators.Output) error
-	// assumeEmitted ends a conversion, after which the readers get the open windows from state.
+	// assumeEmitted is the last step of a conversion. It records the present results of the open windows as emitted,
+	// since downstream readers get these windows from the converted state.
 	assumeEmitted(*converter) error
 }
 
-// newPaneFiller returns an aggregate that takes rows but cannot emit.
+// newPaneFiller returns an aggregate that accumulates rows but cannot emit.
 func newPaneFiller(w window.Assigner, c *computation) *aggregate {
 	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &windowCloser{}}
 	state.results = c.masking(state.accs)
@@ -231,8 +233,9 @@ func (a *aggregate) distribute(b *columnar.Batch, groups []window.Group, out ope
 	return nil
 }
 
-// closeBefore finishes the half-closed windows if new rows may belong to them, which takes a restart
-// with more lateness or with older data. Such rows then open a window again, as they do a closed one.
+// closeBefore finishes closing the half-closed windows if new rows may belong to them. That happens only after a
+// restart with more `lateness` or with older data. Such rows then reopen the window, as they reopen a window that is
+// fully closed.
 func (a *aggregate) closeBefore(groups []window.Group, out operators.Output) error {
 	label, found := a.closing.latest()
 	if !found || !slices.ContainsFunc(groups, func(g window.Group) bool { return g.Label <= label }) {

@@ -13,12 +13,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// windowCloser takes a final window through its keys, in as many epochs as that needs.
+// windowCloser visits the keys of a final window, in as many epochs as that needs. A window is half-closed while only
+// some of its keys have been visited.
 //
-// To close a window is to walk over one or more tables in key order, the phases, and then to drop
-// them. Deleting each key on the way would record the progress too, but cost a write per key, and
-// later windows may need the keys. So a walk that fills the epoch stores a bookmark and returns
-// operators.ErrUnfinished. The next call closes the same window, and its walks skip what is done.
+// To close a window is to walk over one or more tables in key order, and then to drop them. Each walk is a phase.
+// Deleting each key on the way would record the progress too, but cost a write per key, and later windows may need the
+// keys. So a walk that fills the epoch stores a bookmark and returns operators.ErrUnfinished. The next call closes the
+// same window, and its walks skip the visited keys.
 //
 //  1. Each state partition has its own bookmark, because a restart can bring together partitions whose
 //     tasks stopped at different keys, or in different windows.
@@ -27,7 +28,7 @@ import (
 type windowCloser struct {
 	view       *statestore.View
 	bookmarks  map[int64][]bookmark // by label and state partition; only of half-closed windows
-	progressed bool                 // since the watermark was given
+	progressed bool                 // the current step has made progress, so it can yield
 
 	sorter statestore.Sorter
 	cursor statestore.Cursor
@@ -35,8 +36,8 @@ type windowCloser struct {
 	key    []byte
 }
 
-// bookmark is a place in the closing of a window. Its zero value is the beginning. It is stored
-// in closingSpace under the window's label, as one byte for the phase followed by the key.
+// bookmark records how far the closing of a window has come. Its zero value is the beginning. It is stored in
+// closingSpace under the window's label, as one byte for the phase followed by the key.
 type bookmark struct {
 	phase uint8
 	key   []byte
@@ -52,9 +53,10 @@ const closingSpace = columnar.MinTime
 // visitor handles some rows of a table. It may overwrite slots.
 type visitor func(t *statestore.Table, slots []statestore.Slot) error
 
-// pager passes the rows from a key on to visit, in key order and in pages that are not empty.
+// pager passes to visit the rows whose keys are at or after from, in key order and in pages that are not empty.
 type pager func(from []byte, visit visitor) error
 
+// open loads the bookmarks of the half-closed windows.
 func (c *windowCloser) open(v *statestore.View) error {
 	c.view, c.bookmarks = v, map[int64][]bookmark{}
 	for _, p := range v.Partitions() {
@@ -82,7 +84,7 @@ func (c *windowCloser) bookmarksOf(label int64) []bookmark {
 	return c.bookmarks[label]
 }
 
-// shouldYield reports whether the rest of the work should wait for the next epoch.
+// shouldYield reports whether the remaining work should wait for the next epoch. Every step makes some progress first.
 func (c *windowCloser) shouldYield() bool { return c.progressed && c.view.EpochFull() }
 
 // walk visits, in key order, the rows of t that a phase of a window has not visited yet. t may be nil.
@@ -116,7 +118,8 @@ func (c *windowCloser) walkAnyOrder(label int64, phase uint8, t *statestore.Tabl
 	return visit(t, c.todo)
 }
 
-// pagesOf reads copies of a table's rows. A cursor does not sort them again at every step.
+// pagesOf returns a pager over copies of a table's rows. It uses a cursor, which does not sort the rows again at every
+// step.
 func (c *windowCloser) pagesOf(t *statestore.Table) pager {
 	return func(from []byte, visit visitor) error {
 		for c.cursor.Open(t, statestore.Span{Partition: statestore.AllPartitions, From: from}); c.cursor.Next(); {
@@ -153,7 +156,7 @@ func (c *windowCloser) walkPages(label int64, phase uint8, pages pager, visit vi
 	})
 }
 
-// earliest returns the bookmark of the partition that has come least far.
+// earliest returns the lowest bookmark of a window among the task's state partitions.
 func (c *windowCloser) earliest(label int64) (first bookmark) {
 	if marks := c.bookmarks[label]; marks != nil {
 		for i, p := range c.view.Partitions() {
@@ -201,7 +204,7 @@ func (c *windowCloser) finish(label int64) error {
 	return nil
 }
 
-// latest returns the last half-closed window.
+// latest returns the highest label of a half-closed window.
 func (c *windowCloser) latest() (label int64, found bool) {
 	label = columnar.MinTime
 	for l := range c.bookmarks {

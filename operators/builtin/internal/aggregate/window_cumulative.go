@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// cumulative implements cumulative windows, with one pane per step. When a step is final,
-// its pane is merged into the window's running totals and all keys are emitted. Each row
+// cumulative implements cumulative windows, with one pane per step. A step is here the interval at which the window
+// emits. When a step is final, its pane is merged into the window's running totals and all keys are emitted. Each row
 // and each key of a pane is therefore looked up once.
 //
 // The phases of closing a step are to merge the pane's groups, to merge its elements function by
@@ -21,7 +21,7 @@ type cumulative struct {
 	sums     windowTables           // running totals per window
 	reached  map[int64]*lastEmitted // the last step emitted, per window in sums
 	distinct []*aggfunc.Distinct
-	others   []aggfunc.Accumulator // accs, with nil in place of those
+	others   []aggfunc.Accumulator // accs, with nil in place of the distinct counts
 	pairs    aggfunc.Merge
 }
 

@@ -35,23 +35,23 @@ func checkEarly(c *verb.Reader, w window.Assigner) {
 	}
 }
 
-// early emits the results of open windows as a table by key and window. It is the part that
-// earlyTumbling and earlySessions share.
+// early implements `emit: on_change`: it emits the results of open windows as a table by key and window. It is the part
+// that earlyTumbling and earlySessions share.
 //
-// Its flush keeps emitted rows in state so that they can be retracted. A result retracts all rows that
-// start within it, because new input can merge sessions or move a start earlier. Each input row
-// belongs to one session, so each emitted row is retracted once.
+// flush stores the emitted rows in state, so that they can be retracted. A new result retracts all emitted rows of its
+// key whose window starts within the result's span, because new input can merge sessions or move a start earlier. Each
+// input row belongs to one session, so each emitted row is retracted once.
 type early struct {
 	windowState
 	keys    int // number of leading key columns
 	emitted *statestore.View
 
-	now      columnar.Batch // results that are not compared yet
+	now      columnar.Batch // the pending results, which are not yet compared with the emitted rows
 	cols     []*columnar.Buffer
 	contexts columnar.Traces
 	others   []int // columns that are not in the key
 	pending  []earlyResult
-	groups   []byte // their keys
+	groups   []byte // the keys of the pending results, concatenated
 	text     table.Encoded
 	out      table.Changes
 
@@ -63,7 +63,8 @@ type early struct {
 	oldOthers []*columnar.Buffer
 }
 
-// earlyResult is a row of early.now.
+// earlyResult describes a row of early.now. first is the window's start. The result supersedes the emitted rows that
+// start from first to last.
 type earlyResult struct {
 	partition   int32
 	key         int // where the group's key ends in early.groups
@@ -72,10 +73,10 @@ type earlyResult struct {
 	cause       error // why the result failed
 }
 
-// emittedRow is a result in state, whose key is that of its group followed by first.
+// emittedRow is an early result that is stored for its retraction. Its state key is the group's key followed by first.
 type emittedRow struct {
-	first uint64 // by columnar.OrderedInt64
-	text  []byte // in early.oldText
+	first uint64 // the window's start, encoded by columnar.OrderedInt64
+	text  []byte // the encoded columns after the key; points into early.oldText
 }
 
 // emittedSpace is the state namespace of emitted rows.

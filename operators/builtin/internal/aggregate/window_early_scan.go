@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// ScanOpenWindows implements operator.WindowTable. It takes each row from where its retraction will, and so needs no copy
-// of a key's state as ReadKey does.
+// ScanOpenWindows implements operator.WindowTable. It reads each row from the source that the row's retraction will
+// use. So, unlike ReadKey, it needs no copy of a key's state.
 func (a *aggregate) ScanOpenWindows(out operators.Output) error {
 	switch e := a.strategy.(type) {
 	case *earlySessions:
@@ -51,7 +51,7 @@ func (e *earlyTumbling) scanWindow(label int64, out operators.Output) error {
 	start, end := e.windows.Bounds(label)
 	var open []statestore.Slot
 	return table.EachPage(e.panes.rows.At(label), table.AllKeys, func(page *statestore.Table, slots []statestore.Slot) error {
-		for some := range slices.Chunk(slots, verb.ResultBatch/2) { // so few that add does not flush
+		for some := range slices.Chunk(slots, verb.ResultBatch/2) { // half a batch, so that add does not flush
 			open = slices.DeleteFunc(append(open[:0], some...), func(s statestore.Slot) bool {
 				return sources[page.Partition(s)] != fromUndo || e.closing.bookmarks[label] != nil && e.closing.visited(label, 0, page, s)
 			})

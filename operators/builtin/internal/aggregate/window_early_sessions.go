@@ -19,9 +19,9 @@ type earlySessions struct {
 	sessions sessions
 	whole    *statestore.Tables // scratch for a merged session
 	pairs    aggfunc.Merge
-	parts    []fragment            // of one session
-	done     map[fragment]struct{} // in this epoch
-	absent   map[neighbor]struct{} // those that fetchAdjacent did not find
+	parts    []fragment            // the fragments of one session
+	done     map[fragment]struct{} // the fragments that this epoch has emitted
+	absent   map[neighbor]struct{} // the neighbors that fetchAdjacent did not find
 	live     []statestore.Slot
 }
 
@@ -65,7 +65,7 @@ func (e *earlySessions) end(t *statestore.Table, pane int64, over []statestore.S
 	return nil
 }
 
-// emitChanges emits the sessions that changed in this epoch, and those adjoining them.
+// emitChanges emits the sessions that changed in this epoch, and the sessions that adjoin them.
 func (e *earlySessions) emitChanges(out operators.Output) error {
 	clear(e.done)
 	for _, pane := range e.panes.rows.Namespaces(nil) {
@@ -86,7 +86,7 @@ func (e *earlySessions) emitChanges(out operators.Output) error {
 	return e.flush(out)
 }
 
-// emitChains calls chain for some fragments of a pane.
+// emitChains calls emitChain for each of the given fragments of a pane.
 func (e *earlySessions) emitChains(pane int64, slots []statestore.Slot, out operators.Output) error {
 	if err := e.fetchAdjacent(pane, slots); err != nil {
 		return err

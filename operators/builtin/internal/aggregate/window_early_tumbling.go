@@ -15,12 +15,12 @@ import (
 
 // earlyTumbling emits the results of open tumbling windows.
 //
-// Every epoch emits the keys that it changed, so the row to retract is the result of a key's value
-// before the epoch. The undo list has that value, which spares storing the emitted rows.
+// Every epoch emits the keys that it changed, so the row to retract is the result of a key's state before the epoch.
+// The state store's undo list has that state, so the emitted rows need not be stored.
 //
-// That does not hold for a window that was open before the pipeline had early results, or before
-// undoVersion, or whose bounds have changed with the zone data. Such a window stores its rows, as
-// sessions do. To tell them apart, the others have a mark in each state partition that holds keys of them.
+// That does not hold for a window that was open before the pipeline had early results, or before undoVersion, or whose
+// bounds have changed with the time zone data. Such a window stores its emitted rows, as sessions do. To tell the two
+// kinds apart, a window that uses the undo list stores a mark in each state partition that holds keys of the window.
 type earlyTumbling struct {
 	early
 	sources map[int64][]retractFrom // by label and state partition; for open windows that outlived an epoch
@@ -30,7 +30,7 @@ type earlyTumbling struct {
 	slots        []statestore.Slot
 	old          []int32        // by pending result: its earlier row in the computed columns, or -1
 	keyRows      []int32        // by row of the output: its row in the key and window columns
-	valueRows    []int32        // and in the computed columns
+	valueRows    []int32        // by row of the output: its row in the computed columns
 	values       columnar.Batch // the computed columns
 }
 
@@ -39,7 +39,7 @@ func newEarlyTumbling(output *columnar.Schema, keys int, state windowState) *ear
 	return &earlyTumbling{early: *newEarly(output, keys, state), values: columnar.Batch{Schema: computed}}
 }
 
-// retractFrom is where the keys of one window and state partition have their emitted rows.
+// retractFrom is the source of the rows to retract, for the keys of one window and state partition.
 type retractFrom uint8
 
 const (
@@ -93,7 +93,7 @@ func (e *earlyTumbling) sourcesOf(label int64) []retractFrom {
 	return e.sources[label]
 }
 
-// markTag begins the key of a mark, and that of no group.
+// markTag is the first byte of a mark's key. No group's key begins with it.
 const markTag = 0xff
 
 // markKey returns the key of a window's mark. No key of an emitted row is like it.
@@ -172,7 +172,7 @@ func (e *earlyTumbling) emitChanges(out operators.Output) error {
 		t, sources := e.panes.rows.At(label), e.sourcesOf(label)
 		var was *statestore.Table
 		was, e.changed = t.Changed(e.changed[:0])
-		if e.closing.bookmarks[label] != nil { // some keys have had their final rows
+		if e.closing.bookmarks[label] != nil { // the window is half-closed: some keys have emitted their final rows
 			e.changed = slices.DeleteFunc(e.changed, func(c statestore.Changed) bool { return e.closing.visited(label, 0, t, c.Is) })
 		}
 		for _, c := range e.changed {
@@ -241,7 +241,8 @@ func (e *earlyTumbling) queue(label int64, t *statestore.Table, rows []statestor
 	return nil
 }
 
-// replaceFromUndo emits the pending results, which are those of rows, after retracting their earlier ones.
+// replaceFromUndo emits the pending results, which belong to rows. It first retracts each key's earlier result, which
+// it computes from was, the state before the epoch.
 func (e *earlyTumbling) replaceFromUndo(was *statestore.Table, rows []statestore.Changed, final bool, out operators.Output) error {
 	defer e.reset()
 	if slices.ContainsFunc(e.pending, func(r earlyResult) bool { return r.cause != nil }) {

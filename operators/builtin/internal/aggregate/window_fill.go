@@ -114,15 +114,16 @@ type filling struct {
 	last    uint32                // the word with a key's last window
 	found   statekey.Builder
 	pairs   aggfunc.Merge
-	repeat  aggfunc.Merge // the subset of pairs whose result one function repeats
+	repeat  aggfunc.Merge // the subset of pairs that carryLastResult merges for one function
 	result  columnar.Buffer
 }
 
-// carriedLayout is that of a carried key: the functions' state, plus lastWord.
+// carriedLayout returns the layout of a carried key: the functions' state, and the word at lastWord.
 func (c *computation) carriedLayout() statestore.Layout {
 	return statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs}
 }
 
+// lastWord returns the index of the word in which a carried key has the label of its last window with rows.
 func (c *computation) lastWord() uint32 { return uint32(c.layout.Words - c.layout.Blobs) }
 
 // carriedTables opens the tables of carried keys.
@@ -164,7 +165,8 @@ func (f *filling) next() (label int64, found bool) {
 	return label, found
 }
 
-// close emits a window and carries its keys over: in one phase those with rows, in another the idle ones.
+// close emits a window and carries its keys over to the next window. Phase 0 handles the keys with rows, and phase 1
+// the idle keys.
 func (f *filling) close(label int64, out operators.Output, c *resultEmitter) error {
 	groups, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
 	err := f.closing.walk(label, 0, groups, func(t *statestore.Table, slots []statestore.Slot) error {
@@ -190,7 +192,7 @@ func (f *filling) close(label int64, out operators.Output, c *resultEmitter) err
 	return nil
 }
 
-// emitIdle emits and carries over those of some carried keys that are not in groups.
+// emitIdle emits and carries over the carried keys in slots that have no row in groups.
 func (f *filling) emitIdle(label int64, groups, t *statestore.Table, slots []statestore.Slot, out operators.Output, c *resultEmitter) error {
 	found, err := f.found.FetchFrom(groups, t, slots)
 	if err != nil {
@@ -202,7 +204,7 @@ func (f *filling) emitIdle(label int64, groups, t *statestore.Table, slots []sta
 			idle = append(idle, s)
 		}
 	}
-	if start, end := f.windows.Bounds(label); start < end { // else the clock skips the window
+	if start, end := f.windows.Bounds(label); start < end { // else a change of the zone's offset skips the window
 		if err := c.emit(t, label, idle, f.blank, out); err != nil {
 			return err
 		}
@@ -213,9 +215,9 @@ func (f *filling) emitIdle(label int64, groups, t *statestore.Table, slots []sta
 	return f.compute.merge(f.accs, &f.pairs)
 }
 
-// carry copies the keys that are still to be filled to the next window, and pairs them in f.pairs. It
-// reports whether their results must follow. It compares labels, not end times, so that seven days are
-// seven windows across a daylight saving change.
+// carry copies the keys that are still to be filled to the next window, and pairs them in f.pairs. It reports whether
+// the caller must carry their results too, as `with: previous` requires. It compares labels, not end times, so that
+// seven days are seven windows across a daylight saving change.
 func (f *filling) carry(label int64, from *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) (repeats bool, err error) {
 	m, next := &f.pairs, f.windows.Grid.Next(label, 1)
 	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.fill.span })

@@ -8,6 +8,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file tells the engine at which watermarks a windowed aggregate will emit results.
+
 // NextDue implements operators.Forecaster.
 func (a *aggregate) NextDue() int64 {
 	if a.sessions != nil {
@@ -48,7 +50,7 @@ func (a *aggregate) firstEnd() int64 {
 	return a.windows.End(label)
 }
 
-// lastEnd returns the end of the last fixed window that has a result without a further row.
+// lastEnd returns the end of the last fixed window that will have a result if no more rows arrive.
 func (a *aggregate) lastEnd() int64 {
 	end := a.firstEnd()
 	if a.filled || end == columnar.MaxTime {
@@ -67,7 +69,7 @@ func (a *aggregate) lastEnd() int64 {
 	return end
 }
 
-// nextDue returns a watermark below which advance decides no fragment.
+// nextDue returns a watermark below which advance neither merges nor emits a fragment.
 func (s *sessions) nextDue() int64 {
 	pane, found := s.panes.rows.First()
 	if !found {
@@ -80,7 +82,8 @@ func (s *sessions) nextDue() int64 {
 	return verb.DueAt(end, s.windows.Lateness)
 }
 
-// searchDue adds the fragments that the next pane does not continue.
+// searchDue adds to the search the watermark at which each session ends. A fragment that the next pane continues ends
+// no session.
 func (s *sessions) searchDue(search *forecast.Search) error {
 	for _, pane := range s.panes.rows.Namespaces(nil) {
 		first := verb.DueAt(s.windows.End(pane), s.windows.Lateness)

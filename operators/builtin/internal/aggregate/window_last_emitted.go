@@ -18,7 +18,7 @@ type lastEmitted struct {
 	// All partitions have emitted the windows up to lowest, and none has gone beyond highest. MinTime
 	// means that there is no such window.
 	lowest, highest int64
-	saved           int64 // lowest, when it was last stored
+	saved           int64 // the value of lowest when it was last stored
 }
 
 var lastEmittedKey = []byte("closed")

@@ -12,6 +12,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file answers look-ups of a key's open windows.
+
 // ListKeys implements operators.KeyReader.
 func (a *aggregate) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
 	return verb.LeastKeys(partition, from, limit, a.groupTables()...)
@@ -32,9 +34,9 @@ func (a *aggregate) groupTables() []*statestore.Tables {
 
 // ReadKey implements operators.KeyReader.
 //
-// Each kind of window gets from panes to results in its own way, and may be in the middle of it. A
-// second implementation for look-ups would have to agree with each. So this copies the key's state,
-// and lets another instance close the windows of the copy.
+// Each kind of window computes results from panes in its own way, and can be half-way through closing a window. A
+// second implementation for look-ups would have to agree with each of them. So ReadKey copies the key's state, and lets
+// another instance of the operator close the windows of the copy.
 func (a *aggregate) ReadKey(partition int32, key []byte, out operators.Output) error {
 	excerpt, results := a.closing.view.Excerpt(partition), &openResults{Output: out}
 	closer, err := a.newCloser(results)
@@ -103,8 +105,8 @@ func copyTables(family *statestore.Tables, key []byte, copyRows func(*statestore
 	return nil
 }
 
-// copyTotals copies the progress of the windows, and those of a key's elements in them that its panes
-// repeat. The others are counted already, and can be very many.
+// copyTotals copies the progress of the open windows. From their running totals it copies only the key's elements that
+// also occur in a pane. The other elements are counted already, and can be very many.
 func (c *cumulative) copyTotals(e *statestore.Excerpt, partition int32, key []byte) error {
 	for whole := range c.reached {
 		if err := e.CopyValues(whole); err != nil {
@@ -132,8 +134,8 @@ func (c *cumulative) copyTotals(e *statestore.Excerpt, partition int32, key []by
 
 // closeOpen closes the open windows of the only key in state.
 //
-// Cumulative windows and fill would go on to repeat the key's last result far into the future. They stop
-// at its last pane, or after one result if that has closed.
+// Cumulative windows and `fill` would repeat the key's last result far into the future. So closeOpen stops at the key's
+// last pane, or after one result if that pane has already closed.
 func (a *aggregate) closeOpen(out *openResults) error {
 	var next func() (label int64, found bool)
 	switch s := a.strategy.(type) {
@@ -166,7 +168,7 @@ func (a *aggregate) closeUpTo(watermark int64, out operators.Output) error {
 // openResults passes on the results of windows that were closed for a look-up.
 type openResults struct {
 	operators.Output
-	early *columnar.Schema // of early results, which say that they are not final; else nil
+	early *columnar.Schema // the schema with finalColumn, if the aggregate has early results; else nil
 	any   bool
 }
 
@@ -179,5 +181,5 @@ func (o *openResults) Emit(b *columnar.Batch) error {
 	return o.Output.Emit(&columnar.Batch{Schema: o.early, Cols: append(slices.Clip(b.Cols), final.Array(b.Rows)), Rows: b.Rows, Sel: b.Sel})
 }
 
-// RowError drops a failed result: its window may yet get rows that mend it.
+// RowError drops a failed result, since further rows of the open window may still make it succeed.
 func (*openResults) RowError(*columnar.Batch, int32, error) {}

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// resultEmitter turns the rows of a window's table into result rows. It owns the memory of
-// the batches that it emits. A batch can hold several windows, since those of a quiet stream have few rows.
+// resultEmitter turns the groups of a window into result rows. It owns the memory of the batches that it emits. A batch
+// can hold several windows, since the windows of a sparse stream have few groups.
 type resultEmitter struct {
 	schema  *columnar.Schema
 	keys    int  // number of leading key columns
@@ -28,7 +28,7 @@ type resultEmitter struct {
 	errs    []verb.Failure
 
 	traces   *table.Traces   // filled by the aggregate operator
-	contexts columnar.Traces // of the batch
+	contexts columnar.Traces // the trace contexts of the queued results
 }
 
 func newResultEmitter(output *columnar.Schema, keys int, w window.Assigner, traces *table.Traces) resultEmitter {
