@@ -29,10 +29,10 @@
 //
 // In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is
 // judged together with those that hold rows of its table. No flag deletes or rewrites a final window that is not
-// complete. A conversion keeps the state of every call that stays, and every final result; see columnsplan.go.
-// A gap also counts if it reaches only the values that an edit replaces; see discards.go.
-// An operator that forgets the final windows of its tables counts as windowed; see forgotten.go. The parts of a query
-// are judged more strictly, and a rebuild discards those that it no longer has; see queries.go.
+// complete. A conversion keeps the state of every call that stays, and every final result; see convert_plan.go.
+// A gap also counts if it reaches only the values that an edit replaces; see gaps_discarded_values.go.
+// An operator that forgets the final windows of its tables counts as windowed; see gaps_forgotten_results.go. The parts of a query
+// are judged more strictly, and a rebuild discards those that it no longer has; see plan_query_parts.go.
 //
 // A conversion copies an aggregate's state into the layout of its edited calls. A refill gives a join of tables
 // the columns that an edit reads, from the state of those tables. A plan reports both as "migrated". A late call
@@ -41,10 +41,10 @@
 //
 // A plan takes four steps:
 //
-//  1. What has changed: changes.go, from what stored.go finds in the changelog and verify.go outside.
-//  2. Where each input's rows come from: backfillinputs.go; backfillgraph.go connects them.
-//  3. Which gaps that has: replays.go for each source, gaps.go for each operator.
-//  4. What becomes of each operator and sink: rebuildplan.go, drop.go and refreshplan.go; for a rewind, rewindplan.go.
+//  1. What has changed: plan_changes.go, from what changelog_scan.go finds in the changelog and connector_verdicts.go outside.
+//  2. Where each input's rows come from: backfill_inputs.go; backfill_graph.go connects them.
+//  3. Which gaps that has: gaps_sources.go for each source, gaps.go for each operator.
+//  4. What becomes of each operator and sink: rebuild_plan.go, rebuild_drop_state.go and refresh_plan.go; for a rewind, rewind_plan.go.
 //
-// It only reads. rebuild.go, columns.go, refill.go, refresh.go and rewind.go carry it out.
+// It only reads. rebuild.go, convert.go, convert_refill.go, refresh.go and rewind.go carry it out.
 package upgrade

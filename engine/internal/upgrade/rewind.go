@@ -20,7 +20,7 @@ import (
 // A rewind is a rebuild of all state whose backfill ends early. Moving the offsets alone would count rows twice,
 // and dropping the state would leave the windows that were open incomplete.
 //
-//  1. Each split ends at a target position, with a watermark that makes no later row late which was not; see rewindsources.go.
+//  1. Each split ends at a target position, with a watermark that makes no later row late which was not; see rewind_sources.go.
 //  2. No operator gets a watermark beyond the time. So every window that ends after it is still open, even if
 //     its rows were written before, and the workers emit it as soon as they have sent the splits' watermarks.
 //  3. One epoch moves the positions and switches to the new state. Until then a rewind can simply begin again.

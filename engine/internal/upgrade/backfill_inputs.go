@@ -57,7 +57,7 @@ type inputs struct {
 	gaps []*dsl.Node
 	// snapshots are the sources whose table is read again. That moves their position, so no state of it counts.
 	snapshots []*dsl.Node
-	// openOnly are the operators that get only the open windows of the tables that are kept; see forgotten.go.
+	// openOnly are the operators that get only the open windows of the tables that are kept; see gaps_forgotten_results.go.
 	openOnly []*dsl.Node
 }
 

@@ -17,7 +17,7 @@ import (
 
 // backfillGraph is the graph that computes the state of some operators again.
 //
-// It is made in two passes. The first goes upstream from those operators, and asks backfillinputs.go where each input's
+// It is made in two passes. The first goes upstream from those operators, and asks backfill_inputs.go where each input's
 // rows come from, until it has only state and sources left. The second goes downstream, and builds the nodes. A
 // node whose inputs are those of the pipeline is the pipeline's own; any other is a copy. Rows from state come out of
 // added sources.

@@ -14,7 +14,7 @@ import (
 // one. An older gap costs them nothing.
 //
 // If a gap does reach the rows that a filter holds, it keeps them, and a column that they lack is null in them. That
-// changes the column's type, so it is planned and recorded like a late call; see columnslate.go.
+// changes the column's type, so it is planned and recorded like a late call; see convert_late_calls.go.
 
 // firstKept is plan.FirstKept at the present time, by which a backfill judges its rows.
 func firstKept(n *dsl.Node, layout string) int64 {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Only a topic can be read from a time; see rewindtopics.go. Any other source can begin again, or stay where it is.
+// Only a topic can be read from a time; see rewind_sources_topics.go. Any other source can begin again, or stay where it is.
 // If it stays, the backfill reads all of it, and the operators that wait for the watermark hold its later results.
 
 // targetPosition is where a rewind leaves a split. A split without one stays.
