@@ -21,7 +21,7 @@ type Builder struct {
 	cols        []*columnar.Buffer
 	key, others []*columnar.Buffer // of cols
 	arrays      []arrow.Array
-	back        []bool
+	retractions []bool
 }
 
 // NewBuilder returns a builder for a table whose key is the given columns. emit borrows the batch.
@@ -59,7 +59,7 @@ func (b *Builder) Delete(key []byte) error {
 }
 
 func (b *Builder) added(retraction bool) error {
-	if b.back = append(b.back, retraction); len(b.back) < BatchRows {
+	if b.retractions = append(b.retractions, retraction); len(b.retractions) < BatchRows {
 		return nil
 	}
 	return b.Flush()
@@ -67,14 +67,14 @@ func (b *Builder) added(retraction bool) error {
 
 // Flush emits the changes that are still waiting.
 func (b *Builder) Flush() error {
-	if len(b.back) == 0 {
+	if len(b.retractions) == 0 {
 		return nil
 	}
 	for i, c := range b.cols {
 		b.arrays[i] = c.Array()
 	}
-	err := b.emit(&columnar.Batch{Schema: b.schema, Cols: b.arrays, Rows: len(b.back), Back: b.back})
-	b.back = b.back[:0]
+	err := b.emit(&columnar.Batch{Schema: b.schema, Cols: b.arrays, Rows: len(b.retractions), Back: b.retractions})
+	b.retractions = b.retractions[:0]
 	for _, c := range b.cols {
 		c.Reset(c.Type)
 	}

@@ -19,8 +19,8 @@ type List struct {
 	len     uint64
 	isTable bool
 
-	timed, placed bool
-	origins       []columnar.Origin // a row holds its index
+	hasEventTimes, hasPositions bool
+	origins                     []columnar.Origin // a row holds its index
 
 	encoder Encoder
 	entry   []byte
@@ -34,16 +34,16 @@ func NewList(schema *columnar.Schema, isTable bool, rows *statestore.Bag) *List 
 // Add appends the rows of a batch.
 func (l *List) Add(b *columnar.Batch) error {
 	if l.len == 0 {
-		l.timed, l.placed = b.EventTime != nil, b.Pos != nil
+		l.hasEventTimes, l.hasPositions = b.EventTime != nil, b.Pos != nil
 	}
 	l.encoder.Rows(withNulls(b, l.schema))
 	origins := b.Pos.Origins()
 	for i := range b.Selected() {
 		l.entry = binary.BigEndian.AppendUint64(l.entry[:0], l.len)
-		if l.timed {
+		if l.hasEventTimes {
 			l.entry = binary.AppendVarint(binary.AppendVarint(l.entry, timeAt(b.EventTime, i)), timeAt(b.Before, i))
 		}
-		if l.placed {
+		if l.hasPositions {
 			l.entry = binary.AppendVarint(binary.AppendVarint(l.entry, l.indexOf(origins.At(i))), offsetAt(b.Pos, i))
 		}
 		l.entry = append(l.entry, l.encoder.Key(i)...)
@@ -106,7 +106,7 @@ type reader struct {
 func (r *reader) Read(context.Context) (*connectors.Read, error) {
 	l := r.list
 	b := &columnar.Batch{Schema: l.schema}
-	if l.placed {
+	if l.hasPositions {
 		b.Pos = &columnar.Positions{}
 	}
 	var cols []*columnar.Buffer
@@ -139,11 +139,11 @@ func (l *List) decodeMetadata(rest []byte, b *columnar.Batch) []byte {
 		rest = rest[size:]
 		return v
 	}
-	if l.timed {
+	if l.hasEventTimes {
 		b.EventTime = append(b.EventTime, next())
 		b.Before = append(b.Before, next())
 	}
-	if l.placed {
+	if l.hasPositions {
 		b.Pos.From = append(b.Pos.From, l.origins[next()])
 		b.Pos.Offset = append(b.Pos.Offset, next())
 	}

@@ -33,7 +33,7 @@ type backfillGraph struct {
 	copies map[*dsl.Node]*dsl.Node // by the pipeline's node; private copies are only in originals
 	// originals holds the pipeline's node for each copy, and for each added source that stands for a source's table.
 	originals map[*dsl.Node]*dsl.Node
-	added     map[*dsl.Node]*listing   // the rows of each added source; nil for none
+	added     map[*dsl.Node]*stateRows // the rows of each added source; nil for none
 	tables    map[*dsl.Node][]dsl.Edge // the rows of each listed table
 }
 
@@ -61,11 +61,11 @@ func (p *planner) oldState() oldState {
 	return old
 }
 
-// without returns the graph that replays as little of some sources as it can, because they have gaps. Operators then
+// avoidingReplayOf returns the graph that replays as little of some sources as it can, because they have gaps. Operators then
 // keep rows that they have stored, although a replay would give others; see lacking.
-func (g *backfillGraph) without(sources ...*dsl.Node) *backfillGraph {
+func (g *backfillGraph) avoidingReplayOf(sources ...*dsl.Node) *backfillGraph {
 	in := g.inputs
-	in.gaps, in.snapshots = slices.Concat(in.gaps, sources), nil
+	in.sourcesWithGaps, in.snapshots = slices.Concat(in.sourcesWithGaps, sources), nil
 	return newBackfillGraph(in, g.listed)
 }
 
@@ -135,7 +135,7 @@ func (g *backfillGraph) isRead(n *dsl.Node) bool {
 // build adds the nodes. It includes all sinks, because the routing of failed rows depends on which ports are read.
 func (g *backfillGraph) build() {
 	g.copies, g.originals = map[*dsl.Node]*dsl.Node{}, map[*dsl.Node]*dsl.Node{}
-	g.added, g.tables = map[*dsl.Node]*listing{}, map[*dsl.Node][]dsl.Edge{}
+	g.added, g.tables = map[*dsl.Node]*stateRows{}, map[*dsl.Node][]dsl.Edge{}
 	g.lacking = map[*dsl.Node]string{}
 	for _, n := range g.plan.Graph.Nodes {
 		feeds, runs := g.feeds[n]
@@ -254,7 +254,7 @@ func (g *backfillGraph) addScan(table *dsl.Node) *dsl.Node {
 }
 
 // addSource adds a source in place of an edge.
-func (g *backfillGraph) addSource(name string, e dsl.Edge, rows *listing) *dsl.Node {
+func (g *backfillGraph) addSource(name string, e dsl.Edge, rows *stateRows) *dsl.Node {
 	source := g.addRows(name, e.Schema(), rows)
 	if plan.IsTable(e) {
 		source.Table = e.From.Table
@@ -263,13 +263,13 @@ func (g *backfillGraph) addSource(name string, e dsl.Edge, rows *listing) *dsl.N
 }
 
 // addChanges adds a source in place of the changes of another. Its rows are older than any change that is still to come.
-func (g *backfillGraph) addChanges(name string, of *dsl.Node, rows *listing) *dsl.Node {
+func (g *backfillGraph) addChanges(name string, of *dsl.Node, rows *stateRows) *dsl.Node {
 	source := g.addRows(name, rows.schema, rows)
 	g.originals[source] = of
 	return source
 }
 
-func (g *backfillGraph) addRows(name string, schema *columnar.Schema, rows *listing) *dsl.Node {
+func (g *backfillGraph) addRows(name string, schema *columnar.Schema, rows *stateRows) *dsl.Node {
 	source := &dsl.Node{Name: name, Kind: dsl.Source, Schema: schema, Source: &connectors.SourcePlan{Schema: schema, Bounded: true}}
 	g.nodes, g.added[source] = append(g.nodes, source), rows
 	return source

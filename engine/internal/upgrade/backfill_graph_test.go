@@ -225,7 +225,7 @@ func TestBackfillReplaysOnlyWhatNoStateHas(t *testing.T) {
 				t.Errorf("the rows come from: %s\nwant: %s", got, c.want)
 			}
 			gaps := slices.DeleteFunc(g.sources(), func(n *dsl.Node) bool { return n.Source.ReplaysAhead })
-			if got, want := supplies(g.without(gaps...)), cmp.Or(c.withGaps, c.want); got != want {
+			if got, want := supplies(g.avoidingReplayOf(gaps...)), cmp.Or(c.withGaps, c.want); got != want {
 				t.Errorf("with gaps, the rows come from: %s\nwant: %s", got, want)
 			}
 		})

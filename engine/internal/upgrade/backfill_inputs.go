@@ -42,8 +42,8 @@ const (
 // feed is the decision for one input.
 type feed struct {
 	supply
-	rows *listing // with the last three
-	lack string   // in what they differ from the rows of a complete replay, if they do
+	rows *stateRows // with the last three
+	lack string     // in what they differ from the rows of a complete replay, if they do
 }
 
 // inputs decides what feeds each input in a backfill.
@@ -53,8 +53,8 @@ type inputs struct {
 	rebuilt, reloaded []*dsl.Node
 	// refilled is the one rebuilt operator of a refill, or nil.
 	refilled *dsl.Node
-	// gaps are the sources whose replay is so incomplete that rows from state are better, even if they are not exact.
-	gaps []*dsl.Node
+	// sourcesWithGaps are the sources whose replay is so incomplete that rows from state are better, even if they are not exact.
+	sourcesWithGaps []*dsl.Node
 	// snapshots are the sources whose table is read again. That moves their position, so no state of it counts.
 	snapshots []*dsl.Node
 	// openOnly are the operators that get only the open windows of the tables that are kept; see gaps_forgotten_results.go.
@@ -131,7 +131,7 @@ func (in *inputs) sourceTable(n *dsl.Node, input int) feed {
 }
 
 // holderOf returns the whole table of a source from the state of an operator, or nil.
-func (in *inputs) holderOf(source *dsl.Node) *listing {
+func (in *inputs) holderOf(source *dsl.Node) *stateRows {
 	for _, to := range in.plan.Consumers[plan.Port{Node: source}] {
 		if table := to.Node; plan.Keyed(table) && table.Op.Changes == nil && in.existed(table) && !in.computes(table) {
 			return scanOf(table)
@@ -151,7 +151,7 @@ func (in *inputs) holderOf(source *dsl.Node) *listing {
 }
 
 // holdsAll reports whether a join has stored the rows of a source's table as a replay would give them.
-func (in *inputs) holdsAll(rows *listing, source *dsl.Node) bool {
+func (in *inputs) holdsAll(rows *stateRows, source *dsl.Node) bool {
 	join := rows.owner
 	replaced := in.computes(join) && (in.doubted[join] || in.doubted[source])
 	return !replaced && rows.Schema.Equal(rows.schema) && in.last.SameFormat(join, source, in.recorded)
@@ -189,7 +189,7 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 
 // openWindows decides an input of an operator that gets only its open windows. If it has several tables, some of
 // those can be final in one of them, and are then only in its own rows.
-func (in *inputs) openWindows(n *dsl.Node, own *listing, usable bool, paths []plan.TablePath) feed {
+func (in *inputs) openWindows(n *dsl.Node, own *stateRows, usable bool, paths []plan.TablePath) feed {
 	switch {
 	case !usable || len(plan.Origins(n)) == 1:
 	case len(paths) == 1 && own.keepFinal(paths[0], in.last):
@@ -201,7 +201,7 @@ func (in *inputs) openWindows(n *dsl.Node, own *listing, usable bool, paths []pl
 }
 
 // dropRedefined makes rows go without the columns that their tables now compute in another way. It reports whether they can.
-func (in *inputs) dropRedefined(rows *listing, paths []plan.TablePath) bool {
+func (in *inputs) dropRedefined(rows *stateRows, paths []plan.TablePath) bool {
 	return !slices.ContainsFunc(paths, func(path plan.TablePath) bool {
 		return in.last.Redefined(path.Origin, in.recorded, path.Uses(nil)...) ||
 			!rows.drop(func(name string) bool { return in.last.Redefined(path.Origin, in.recorded, path.Carries(name)) })
@@ -238,7 +238,7 @@ func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 
 // waitingRows decides the stream of a lookup whose results are not needed. Only the rows that wait have had no
 // results yet, and a replay cannot tell them from the others.
-func waitingRows(own *listing, lack *heldLack) feed {
+func waitingRows(own *stateRows, lack *heldLack) feed {
 	switch {
 	case own == nil:
 		return feed{supply: fromNowhere}
@@ -251,12 +251,12 @@ func waitingRows(own *listing, lack *heldLack) feed {
 }
 
 // ownIf takes an input from the operator's own state if that is exact, or else if a replay of the given nodes would have a gap.
-func (in *inputs) ownIf(exact bool, own *listing, from ...*dsl.Node) feed {
+func (in *inputs) ownIf(exact bool, own *stateRows, from ...*dsl.Node) feed {
 	upstream := plan.Feeding(in.plan.Graph, from...)
 	switch {
 	case exact:
 		return feed{supply: fromOwnState, rows: own}
-	case slices.Contains(in.rebuilt, own.owner) && slices.ContainsFunc(in.gaps, func(source *dsl.Node) bool { return upstream[source] }):
+	case slices.Contains(in.rebuilt, own.owner) && slices.ContainsFunc(in.sourcesWithGaps, func(source *dsl.Node) bool { return upstream[source] }):
 		return feed{fromOwnState, own, own.lack()}
 	}
 	return feed{}
@@ -271,7 +271,7 @@ func (f feed) as(s supply) feed {
 }
 
 // stored returns the rows that an operator has of an input, if they are of one of some kinds and fit its columns.
-func (in *inputs) stored(n *dsl.Node, input int, kinds ...operator.RowsKind) *listing {
+func (in *inputs) stored(n *dsl.Node, input int, kinds ...operator.RowsKind) *stateRows {
 	return in.storedAs(n, input, n.Inputs[input][0].Schema(), kinds...)
 }
 

@@ -18,9 +18,9 @@ import (
 type backfillPlan struct {
 	finder *gapFinder
 	graph  *backfillGraph
-	// open returns the earliest event time that an operator accepts when the backfill ends.
-	open    func(*dsl.Node) int64
-	rewinds bool // the pipeline then goes on from there, and emits its results again
+	// firstAccepted returns the earliest event time that an operator accepts when the backfill ends.
+	firstAccepted func(*dsl.Node) int64
+	rewinds       bool // the pipeline then goes on from there, and emits its results again
 	// blocked says why it cannot run, whatever the user accepts; "" if it can.
 	blocked string
 
@@ -52,7 +52,7 @@ func (p *planner) planRebuild(ctx context.Context, rebuilt, reloaded []*dsl.Node
 	if sources == nil && openOnly == nil {
 		return b, nil
 	}
-	return p.planBackfill(ctx, b.graph.without(sources...).withOpenOnly(openOnly))
+	return p.planBackfill(ctx, b.graph.avoidingReplayOf(sources...).withOpenOnly(openOnly))
 }
 
 // planBackfill plans one that ends at the last epoch.
@@ -61,16 +61,16 @@ func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*back
 	if err != nil {
 		return nil, err
 	}
-	b.open = func(n *dsl.Node) int64 {
+	b.firstAccepted = func(n *dsl.Node) int64 {
 		if at, known := p.last.EmittedBy(n); known {
 			return at
 		}
 		if slices.Contains(graph.reloaded, n) && n.Op.Timing != nil && plan.Windowed(n) { // no replay tells how far its input is
-			return committed.Accepts(n, p.past.highestInto(n))
+			return committed.Accepts(n, p.past.highestEventTime(n))
 		}
 		at := b.acceptsAt(n, func(source *dsl.Node) int64 { return b.finder.replays[source].watermark })
 		if at == columnar.MaxTime && n.Op.Timing != nil { // no file is left to tell, but the newest windows are open
-			return committed.Accepts(n, p.past.highestKnownInto(n))
+			return committed.Accepts(n, p.past.highestKnownEventTime(n))
 		}
 		return at
 	}
@@ -99,7 +99,7 @@ func newBackfillPlan(ctx context.Context, past past, replays *replays, graph *ba
 // acceptsAt returns the earliest event time that an operator accepts once the replayed sources have some watermarks.
 func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node) int64) int64 {
 	if plan.Forgets(n) {
-		return leastOfWindows(n, b.open)
+		return leastOfWindows(n, b.firstAccepted)
 	}
 	if n.Op.Timing == nil {
 		return columnar.MinTime
@@ -119,17 +119,17 @@ func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node)
 
 // gapsOf returns the gaps that leave the state of an operator incomplete.
 func (b *backfillPlan) gapsOf(n *dsl.Node) []gap {
-	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.harms(n, b.open(n)) })
+	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.harms(n, b.firstAccepted(n)) })
 }
 
 // allGapsOf is gapsOf with those that reach only its final results.
 func (b *backfillPlan) allGapsOf(n *dsl.Node) []gap {
-	return slices.Clone(b.finder.into(b.graph.node(n)))
+	return slices.Clone(b.finder.inputGaps(b.graph.node(n)))
 }
 
 // unreadable returns the gaps of an operator whose sources the backfill cannot even open.
 func (b *backfillPlan) unreadable(n *dsl.Node) []gap {
-	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.total })
+	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.unreadable })
 }
 
 // complete prepares the plan to be carried out, during which the epoch changes. whole lists the operators whose
@@ -147,16 +147,16 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 	all, last := map[*dsl.Node]*plan.Spared{}, b.finder.past.last
 	for _, node := range b.graph.nodes {
 		n := b.graph.original(node)
-		if n.ByWindow != nil && len(b.finder.into(node)) == 0 && b.graph.computes(n) {
+		if n.ByWindow != nil && len(b.finder.inputGaps(node)) == 0 && b.graph.computes(n) {
 			all[n] = nil
 		}
 		if !plan.Windowed(n) && !b.finder.past.lacksFinals(n) {
 			continue
 		}
-		s := plan.Spared{Complete: firstComplete(n, reachOf(b.finder.into(node))), Open: b.finalUntil(n)}
+		s := plan.Spared{Complete: firstComplete(n, reachOf(b.finder.inputGaps(node))), Open: b.finalUntil(n)}
 		keeps := !slices.Contains(b.graph.operators, n) // what follows it may still lack them
 		if n.ByWindow != nil {                          // what follows it has a record of its own
-			keeps = (keeps || b.graph.skipsFinals(n)) && s.Open > b.open(n)
+			keeps = (keeps || b.graph.skipsFinals(n)) && s.Open > b.firstAccepted(n)
 			for _, table := range plan.Origins(n) {
 				if upstream := all[table]; upstream != nil {
 					s.Complete = max(s.Complete, upstream.Before())
@@ -188,12 +188,12 @@ func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
 		return columnar.MinTime
 	}
 	if !known {
-		until = b.open(n)
+		until = b.firstAccepted(n)
 	}
 	if until == columnar.MaxTime { // no input is left to tell, but windows that have had no row yet are not final
-		until = committed.Accepts(n, b.finder.past.highestKnownInto(n))
+		until = committed.Accepts(n, b.finder.past.highestKnownEventTime(n))
 	}
-	if highest := b.finder.past.highestInto(n); slices.Contains(b.graph.operators, n) && last.HasLedgers && highest != columnar.MaxTime {
+	if highest := b.finder.past.highestEventTime(n); slices.Contains(b.graph.operators, n) && last.HasLedgers && highest != columnar.MaxTime {
 		// The oldest of several files holds later windows open, but the end of the input has emitted them.
 		until = max(until, committed.Accepts(n, highest))
 	}
@@ -233,8 +233,8 @@ func (b *backfillPlan) neededFrom(whole []*dsl.Node) map[*dsl.Node]int64 {
 		need(b.graph.node(n), columnar.MinTime)
 	}
 	for _, n := range b.graph.operators {
-		if remembers(n) {
-			need(b.graph.node(n), b.open(n))
+		if rowsAffectLaterResults(n) {
+			need(b.graph.node(n), b.firstAccepted(n))
 		} else {
 			need(b.graph.node(n), columnar.MaxTime)
 		}
@@ -303,9 +303,9 @@ func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 func (b *backfillPlan) writesAgain(n *dsl.Node) int64 {
 	from := columnar.MinTime
 	if b.rewinds {
-		from = firstNeeded(n, b.open(n))
+		from = firstNeeded(n, b.firstAccepted(n))
 		if plan.TimingOf(n).Reach == 0 { // nothing tells where they begin
-			from = b.open(n)
+			from = b.firstAccepted(n)
 		}
 	} else if n.Table == nil {
 		from = columnar.MaxTime

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// listing is rows that a backfill takes from the state of an operator.
-type listing struct {
+// stateRows is rows that a backfill takes from the state of an operator.
+type stateRows struct {
 	owner  *dsl.Node
 	schema *columnar.Schema // as they are needed
 
@@ -30,16 +30,16 @@ type listing struct {
 }
 
 // scanOf returns the rows of an operator's table. Of a table of windows, those are the open ones.
-func scanOf(table *dsl.Node) *listing { return &listing{owner: table, schema: table.Schema} }
+func scanOf(table *dsl.Node) *stateRows { return &stateRows{owner: table, schema: table.Schema} }
 
 // storedAs returns the rows that an operator has of an input, if they are of one of some kinds and fit a schema.
-func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kinds ...operator.RowsKind) *listing {
+func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kinds ...operator.RowsKind) *stateRows {
 	layout, isThere := in.layouts[n]
 	if !isThere || !plan.MayStoreRows(n) || slices.Contains(in.reloaded, n) {
 		return nil
 	}
 	lister, _ := plan.As[operator.Lister](n)
-	l := &listing{owner: n, schema: schema, StoredRows: lister.StoredRows(layout, input)}
+	l := &stateRows{owner: n, schema: schema, StoredRows: lister.StoredRows(layout, input)}
 	if l.StoredRows == nil || !slices.Contains(kinds, l.Kind) {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (in *inputs) redefines(edges []dsl.Edge, column string) bool {
 func fits(was, now columnar.Type) bool { return was.SameValues(now) && (now.Nullable || !was.Nullable) }
 
 // drop makes the stored columns null whose values are outdated. It reports whether their types allow that.
-func (l *listing) drop(outdated func(name string) bool) bool {
+func (l *stateRows) drop(outdated func(name string) bool) bool {
 	for i, c := range l.schema.Columns {
 		if l.from[i] < 0 || !outdated(c.Name) {
 			continue
@@ -87,7 +87,7 @@ func (l *listing) drop(outdated func(name string) bool) bool {
 }
 
 // keepFinal leaves out the open windows, of which the rows have come along a path. It reports whether a column tells those.
-func (l *listing) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
+func (l *stateRows) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	table := path.Origin
 	find := func(name string) int {
 		return slices.IndexFunc(l.Schema.Columns, func(c columnar.Column) bool { return l.schema.Index(c.Name) >= 0 && path.Carries(c.Name) == name })
@@ -121,7 +121,7 @@ func (l *listing) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 const keptNulls = "rows that it has kept from its state have null in "
 
 // lack says in what rows that are not exact differ from those of a complete replay.
-func (l *listing) lack() string {
+func (l *stateRows) lack() string {
 	text := "it has kept rows from its state, which may be those of an earlier version"
 	if l.missing != nil {
 		text = keptNulls + strings.Join(l.missing, ", ")
@@ -133,7 +133,7 @@ func (l *listing) lack() string {
 }
 
 // scan emits the rows. A column that is null is nil.
-func (l *listing) scan(state dataflow.State, emit func(*columnar.Batch) error) error {
+func (l *stateRows) scan(state dataflow.State, emit func(*columnar.Batch) error) error {
 	switch {
 	case l.StoredRows == nil && plan.Scannable(l.owner):
 		return dataflow.ScanTable(state, l.owner, emit)

@@ -112,7 +112,7 @@ func (s store) rebuilt(planned *backfillPlan, backfill *shard.Shard, accepted bo
 					s.commits.Last.Backfilled(n, backfill.Reached()[graph.node(n)].Watermark)
 				}
 			}
-			return s.noteMisses(backfill, computed)
+			return s.recordMisses(backfill, computed)
 		},
 	}
 }
@@ -123,7 +123,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 	for _, f := range s.plan.Stages {
 		operators = append(operators, f.Head)
 	}
-	last, computed := s.commits.Last, r.plans.graph.nodesOf(r.operators)
+	last, computed := s.commits.Last, r.backfillPlan.graph.nodesOf(r.operators)
 	return s.replaceState(ctx, replacement{
 		operators: operators, moved: moved,
 		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
@@ -142,13 +142,13 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 			if err := r.markSinks(ctx); err != nil {
 				return err
 			}
-			return s.noteMisses(backfill, computed)
+			return s.recordMisses(backfill, computed)
 		},
 	})
 }
 
-// noteMisses makes the open epoch record what the operators that a backfill has computed did not get.
-func (s store) noteMisses(backfill *shard.Shard, computed []*dsl.Node) error {
+// recordMisses makes the open epoch record what the operators that a backfill has computed did not get.
+func (s store) recordMisses(backfill *shard.Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
 		if err := s.commits.Last.NoteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {
 			return err

@@ -25,7 +25,7 @@ func (p *planner) planIntakes(ctx context.Context) (all []OperatorState, err err
 	last := &p.Recorded.Epoch
 	for _, as := range p.last.RemovedIntakes(last) {
 		name := cmp.Or(last.Names.Owners(dsl.Source)[as], as)
-		s := OperatorState{Operator: name, Source: true, Fate: StateLost, Reason: "its intake has records that were acknowledged but not read", as: as}
+		s := OperatorState{Operator: name, Source: true, Fate: StateLost, Reason: "its intake has records that were acknowledged but not read", stableName: as}
 		if s.Entries, err = p.countUnread(ctx, as); err != nil {
 			return nil, fmt.Errorf("source %s: read its intake: %w", name, err)
 		}
@@ -65,7 +65,7 @@ func (p *planner) countUnread(ctx context.Context, as string) (count int, err er
 func (p *planner) retireIntakes(ctx context.Context, s *shard.Shard, found []OperatorState) error {
 	for _, as := range p.last.RemovedIntakes(&p.Recorded.Epoch) {
 		tp := client.TopicPartition{Topic: p.plan.IntakeTopic(as)}
-		if i := slices.IndexFunc(found, func(o OperatorState) bool { return o.Source && o.as == as }); i >= 0 {
+		if i := slices.IndexFunc(found, func(o OperatorState) bool { return o.Source && o.stableName == as }); i >= 0 {
 			ends, err := s.Client.ListOffsets(ctx, client.HighWatermark, tp)
 			if err == nil {
 				err = s.Client.DeleteRecords(ctx, tp, ends[tp])

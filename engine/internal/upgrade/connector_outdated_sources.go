@@ -12,15 +12,15 @@ import (
 // renewedSources returns the outdated sources upstream of a node that the policy asks to rebuild.
 func renewedSources(p past, policy *StatePolicy, n *dsl.Node) (sources []*dsl.Node) {
 	for _, up := range plan.UpstreamOf(p.plan.Graph, []*dsl.Node{n}) {
-		if up.Kind == dsl.Source && policy.rebuilds(up.Name) && oldWay(p, up) != "" {
+		if up.Kind == dsl.Source && policy.rebuilds(up.Name) && outdatedReading(p, up) != "" {
 			sources = append(sources, up)
 		}
 	}
 	return sources
 }
 
-// oldWay returns how a source reads rows if it is outdated, and otherwise "".
-func oldWay(p past, source *dsl.Node) string {
+// outdatedReading returns how a source reads rows if it is outdated, and otherwise "".
+func outdatedReading(p past, source *dsl.Node) string {
 	if source.Source.Outdated == nil {
 		return ""
 	}

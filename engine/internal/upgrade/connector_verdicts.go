@@ -195,7 +195,7 @@ func (p *planner) postponeVerdicts(distributed bool) (suspended []*dsl.Node) {
 func (p *planner) staleState(n *dsl.Node) OperatorState {
 	v := p.verdicts[n]
 	s := OperatorState{Operator: n.Name, Source: n.Kind == dsl.Source, Sink: n.Kind == dsl.Sink, Fate: StateDoubtful,
-		Reason: v.Reason, Remedy: shard.Remedy(p.plan, n, p.connector(n), v, p.verdicts), outside: n}
+		Reason: v.Reason, Remedy: shard.Remedy(p.plan, n, p.connector(n), v, p.verdicts), connector: n}
 	if v.Broken {
 		s.Fate, s.Refused = StateBroken, true
 	}
@@ -212,7 +212,7 @@ func (p *planner) recordVerdicts(found []OperatorState) {
 	}
 	for _, n := range p.staleNodes() {
 		s := p.staleState(n)
-		if i := slices.IndexFunc(found, func(s OperatorState) bool { return s.outside == n }); i >= 0 {
+		if i := slices.IndexFunc(found, func(s OperatorState) bool { return s.connector == n }); i >= 0 {
 			s = found[i]
 		}
 		if s.Fate == StateDoubtful {

@@ -10,7 +10,7 @@ import (
 // planStaleSinks adds the verdicts on sinks to the plans of their refreshes, or plans without one.
 func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 	for _, n := range p.staleNodes() {
-		if n.Kind != dsl.Sink || slices.ContainsFunc(refreshes, func(s OperatorState) bool { return s.outside == n }) {
+		if n.Kind != dsl.Sink || slices.ContainsFunc(refreshes, func(s OperatorState) bool { return s.connector == n }) {
 			continue
 		}
 		s := p.staleState(n)

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// judgeSources returns the plans for the sources that have a verdict.
-func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _ error) {
+// planSourceVerdicts returns the plans for the sources that have a verdict.
+func (r *rebuildPlanner) planSourceVerdicts(ctx context.Context) (sources []OperatorState, _ error) {
 	for _, n := range r.p.staleNodes() {
 		if n.Kind != dsl.Source {
 			continue
@@ -18,7 +18,7 @@ func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _
 		if r.p.dismisses(n) {
 			s.Remedy = "--accept-gap ends this warning, and the table stays as it is"
 		} else if n.Source.ReplaysAhead {
-			if err := r.judgeSnapshot(ctx, &s, n); err != nil {
+			if err := r.planNewSnapshot(ctx, &s, n); err != nil {
 				return nil, err
 			}
 		} else if hasManyTables(n) && r.p.remedyRequested(n) {
@@ -35,8 +35,8 @@ func (r *rebuilds) judgeSources(ctx context.Context) (sources []OperatorState, _
 	return sources, nil
 }
 
-// judgeSnapshot plans to read the table of a stale source again, and to rebuild its holders.
-func (r *rebuilds) judgeSnapshot(ctx context.Context, s *OperatorState, n *dsl.Node) error {
+// planNewSnapshot plans to read the table of a stale source again, and to rebuild its holders.
+func (r *rebuildPlanner) planNewSnapshot(ctx context.Context, s *OperatorState, n *dsl.Node) error {
 	requested := r.p.remedyRequested(n)
 	u, err := r.unitOf(ctx, n)
 	switch {
@@ -48,7 +48,7 @@ func (r *rebuilds) judgeSnapshot(ctx context.Context, s *OperatorState, n *dsl.N
 	case len(u.lost) > 0 && !(requested && r.p.policy.AcceptGap):
 		s.Remedy = strings.TrimSuffix(s.Remedy, " --accept-gap") + " --accept-gap, since a rebuild lacks rows: " + describeGaps(u.lost)
 	case requested:
-		r.begin(s, u)
+		r.acceptRebuild(s, u)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (p *planner) unfitHolders(n *dsl.Node) (holders []*dsl.Node) {
 }
 
 // holderNeedsNulls reports whether a replay could not give the added calls to all results that other operators hold.
-func (r *rebuilds) holderNeedsNulls(ctx context.Context, c *conversion) (bool, error) {
+func (r *rebuildPlanner) holderNeedsNulls(ctx context.Context, c *conversion) (bool, error) {
 	if len(c.added) == 0 {
 		return false, nil
 	}
@@ -41,7 +41,7 @@ func (r *rebuilds) holderNeedsNulls(ctx context.Context, c *conversion) (bool, e
 }
 
 // wayToKeep returns how an operator can keep the rows that it holds without a column, or "".
-func (r *rebuilds) wayToKeep(s *OperatorState) string {
+func (r *rebuildPlanner) wayToKeep(s *OperatorState) string {
 	lack := r.p.lacks[s.node]
 	lacks, way := lack != nil && lack.nullsWouldFit && s.cause == lack.Text, ""
 	if lacks {

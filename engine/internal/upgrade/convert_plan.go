@@ -44,7 +44,7 @@ func conversionOf(p *planner, n *dsl.Node) *conversion {
 	switch {
 	case calls == nil || stored == nil || stored.layout == nil || whyUnreadable(n.Op, stored.layout) == "":
 		return nil
-	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n) || p.past.mustRecall(n):
+	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n) || p.past.needsForgottenWindows(n):
 		return nil
 	case stored.entries() == 0 && !plan.IsWindowTable(n) && p.unfitHolders(n) == nil: // otherwise results outlast its state
 		return nil
@@ -106,8 +106,8 @@ func (c *conversion) former(n *dsl.Node) *dsl.Node {
 	return &node
 }
 
-// judgeColumns plans a conversion. It reports false if the operator is to be judged like any other that is unfit.
-func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested bool) (bool, error) {
+// planConversion plans a conversion. It reports false if the operator is to be judged like any other that is unfit.
+func (r *rebuildPlanner) planConversion(ctx context.Context, s *OperatorState, requested bool) (bool, error) {
 	p, n := r.p, s.node
 	adds := len(s.conversion.added) > 0
 	isReloaded := func(table *dsl.Node) bool { return slices.Contains(r.reloaded, table) }
@@ -150,7 +150,7 @@ func (r *rebuilds) judgeColumns(ctx context.Context, s *OperatorState, requested
 }
 
 // planReplay plans the backfill that gives the added calls the input that is left.
-func (r *rebuilds) planReplay(ctx context.Context, c *conversion) error {
+func (r *rebuildPlanner) planReplay(ctx context.Context, c *conversion) error {
 	p, n := r.p, c.node
 	upstream := plan.Feeding(p.plan.Graph, n)
 	among := func(nodes []*dsl.Node) []*dsl.Node {
@@ -162,7 +162,7 @@ func (r *rebuilds) planReplay(ctx context.Context, c *conversion) error {
 	}
 	gaps := slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return g.givenUp })
 	c.replay, c.cause = nil, cmp.Or(b.blocked, causeOf(gaps))
-	c.reach, c.highest = reachOf(gaps), p.past.highestInto(n)
+	c.reach, c.highest = reachOf(gaps), p.past.highestEventTime(n)
 	harmless := func(g gap) bool { return g.givenUp || p.past.onlyForgotten(n, g) }
 	c.irreplaceable = cmp.Or(b.blocked, describeGaps(slices.DeleteFunc(b.gapsOf(n), harmless)))
 	if differs := whyRowsDiffer(p.past, n); differs != "" && plan.Windowed(n) { // the new columns would not match the others
@@ -183,7 +183,7 @@ func whyRowsDiffer(p past, n *dsl.Node) string {
 			return up.Name + " would give today's answers for earlier rows"
 		}
 	}
-	if p.doubt(n) != "" {
+	if p.staleReason(n) != "" {
 		return "earlier rows would pass the present file"
 	}
 	return ""
@@ -197,7 +197,7 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 		}
 	}
 	lacksRows := slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return l.Columns == nil })
-	return p.Recorded.Epoch.UpstreamHashes[p.last.StableName(n)] != "" && p.past.doubt(n) == "" && !lacksRows && !p.LostRows
+	return p.Recorded.Epoch.UpstreamHashes[p.last.StableName(n)] != "" && p.past.staleReason(n) == "" && !lacksRows && !p.LostRows
 }
 
 // These say what becomes of a column that is added over a gap.
@@ -215,7 +215,7 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	}
 	if len(c.added) == 0 {
 		s.Reason = c.reason() + ", and those that stay keep their values"
-		if doubt := p.past.doubt(s.node); doubt != "" {
+		if doubt := p.past.staleReason(s.node); doubt != "" {
 			s.Reason += "; " + doubt
 			s.warn = requested
 		}
@@ -239,7 +239,7 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 		return
 	}
 	s.Fate, s.Refused = StateRebuilt, true
-	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
+	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.keepStateRemedy())
 }
 
 // refuseDiscard keeps the run from replacing values that it could not give back to the previous file.
@@ -258,12 +258,12 @@ func refuseDiscard(p *planner, s *OperatorState) {
 		reads = describeReads(s.Reads)
 	}
 	s.Remedy = fmt.Sprintf("to keep them, leave those functions and the types of their arguments as they were (a map before it can convert a column back), and add the new ones as further columns; "+
-		"to discard them, run with --rebuild-state %s --accept-gap to read %s, after which %s; or %s", s.Operator, reads, outcome, p.wayBack())
+		"to discard them, run with --rebuild-state %s --accept-gap to read %s, after which %s; or %s", s.Operator, reads, outcome, p.keepStateRemedy())
 }
 
-// noteOtherColumns says what the rebuild of an aggregate whose columns were edited does to those that it had. It
+// explainOtherColumns says what the rebuild of an aggregate whose columns were edited does to those that it had. It
 // reports whether those that stay can change.
-func noteOtherColumns(p past, s *OperatorState) (noted bool) {
+func explainOtherColumns(p past, s *OperatorState) (noted bool) {
 	if s.conversion == nil {
 		return false
 	}
@@ -283,17 +283,17 @@ func (c *conversion) gaps() string {
 }
 
 // followsRequestedColumns reports whether an operator reads a table that is converted at the user's request.
-func (r *rebuilds) followsRequestedColumns(n *dsl.Node) bool {
+func (r *rebuildPlanner) followsRequestedColumns(n *dsl.Node) bool {
 	return !r.p.policy.drops(n.Name) && slices.ContainsFunc(r.convertedOrigins(n), r.p.rebuildRequested)
 }
 
-func (r *rebuilds) convertedOrigins(n *dsl.Node) []*dsl.Node {
+func (r *rebuildPlanner) convertedOrigins(n *dsl.Node) []*dsl.Node {
 	return slices.DeleteFunc(plan.Origins(n), func(table *dsl.Node) bool { return r.states[table] == nil || !r.states[table].converted })
 }
 
 // followsColumns reports whether an operator is rebuilt without a flag of its own, because it holds rows of a table
 // whose columns were edited. Unless the table has one, that must read no input and lose nothing.
-func (r *rebuilds) followsColumns(s *OperatorState, u *rebuild) bool {
+func (r *rebuildPlanner) followsColumns(s *OperatorState, u *rebuildUnit) bool {
 	if s.change != unfit || s.conversion != nil || len(r.convertedOrigins(s.node)) == 0 {
 		return false
 	}
@@ -326,7 +326,7 @@ func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reop
 // onlyColumns returns the edit of a rebuilt table's columns, if nothing else calls for the refresh of its sink.
 func (c *sinkChange) onlyColumns(p *planner, operators []OperatorState) *conversion {
 	i := slices.IndexFunc(operators, func(s OperatorState) bool { return s.node == c.table && s.conversion != nil })
-	if i < 0 || c.isNew || c.discarded || c.trimmed || c.verdict != "" || p.past.doubt(c.table) != "" {
+	if i < 0 || c.isNew || c.discarded || c.trimmed || c.verdict != "" || p.past.staleReason(c.table) != "" {
 		return nil
 	}
 	edit := operators[i].conversion

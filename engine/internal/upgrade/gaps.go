@@ -23,13 +23,13 @@ type gap struct {
 	// reaches is the highest event time of the rows that it affects, at the node where it was found.
 	reaches int64
 
-	total      bool // the backfill cannot even read its source
-	atStart    bool // retention has left it
-	atOrigin   bool // it is unknown where the pipeline began
-	ofVersions bool // it is old versions of a table's rows, whose present ones are there
-	ofTable    bool // it is in the table of a join with a stream
-	keptRows   bool // rows from the state stand in for it
-	givenUp    bool // the operator's state lacks it already
+	unreadable  bool // the backfill cannot even read its source
+	byRetention bool // retention has left it
+	atOrigin    bool // it is unknown where the pipeline began
+	ofVersions  bool // it is old versions of a table's rows, whose present ones are there
+	ofTable     bool // it is in the table of a join with a stream
+	keptRows    bool // rows from the state stand in for it
+	givenUp     bool // the operator's state lacks it already
 
 	ofFormerWindows bool // only the state that is replaced needs its rows
 }
@@ -38,7 +38,7 @@ func newGap(cause string, end int64) gap { return gap{cause: cause, end: end, re
 
 // String returns the cause and the end.
 func (g gap) String() string {
-	if g.total || g.keptRows || eventtime.Time(g.end).IsZero() {
+	if g.unreadable || g.keptRows || eventtime.Time(g.end).IsZero() {
 		return g.cause
 	}
 	return fmt.Sprintf("%s, with event times up to %s", g.cause, secondText(g.end))
@@ -71,8 +71,8 @@ type gapFinder struct {
 	found   map[*dsl.Node][]gap   // by node of the graph, those in its input
 }
 
-// into returns the gaps in the input of a node of the graph.
-func (f *gapFinder) into(node *dsl.Node) []gap {
+// inputGaps returns the gaps in the input of a node of the graph.
+func (f *gapFinder) inputGaps(node *dsl.Node) []gap {
 	gaps, known := f.found[node]
 	if known {
 		return gaps
@@ -81,7 +81,7 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 	for i, edges := range node.Inputs {
 		var atInput []gap
 		for _, e := range edges {
-			atInput = append(atInput, f.on(e)...)
+			atInput = append(atInput, f.edgeGaps(e)...)
 		}
 		if plan.Keyed(node) && f.isReplayed(edges...) {
 			own := formerGaps(f.past, n, i)
@@ -98,7 +98,7 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 		}
 	}
 	if slices.Contains(f.graph.reloaded, n) && keepsStreams(n) {
-		dropped := newGap(fmt.Sprintf("the state of %s was dropped", n.Name), f.past.highestInto(n))
+		dropped := newGap(fmt.Sprintf("the state of %s was dropped", n.Name), f.past.highestEventTime(n))
 		dropped.givenUp = true
 		gaps = append(gaps, dropped)
 	}
@@ -109,7 +109,7 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 		gaps = append(gaps, f.openOnlyGap(n))
 	}
 	if lack := f.graph.lacking[n]; lack != "" {
-		kept := newGap(lack, f.past.highestInto(n))
+		kept := newGap(lack, f.past.highestEventTime(n))
 		kept.keptRows = true
 		gaps = append(gaps, kept)
 	}
@@ -117,8 +117,8 @@ func (f *gapFinder) into(node *dsl.Node) []gap {
 	return gaps
 }
 
-// on returns the gaps in the rows on an edge of the graph.
-func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
+// edgeGaps returns the gaps in the rows edgeGaps an edge of the graph.
+func (f *gapFinder) edgeGaps(e dsl.Edge) (gaps []gap) {
 	node := e.From
 	switch {
 	case node == nil: // the failed rows of all nodes
@@ -131,14 +131,14 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 	case node.Kind == dsl.Source: // it stands for state
 		return nil
 	case plan.EmitsChanges(node):
-		lost := newGap(fmt.Sprintf("nothing records the changes that %s has emitted", node.Name), f.past.highestInto(f.graph.original(node)))
-		lost.total = true
+		lost := newGap(fmt.Sprintf("nothing records the changes that %s has emitted", node.Name), f.past.highestEventTime(f.graph.original(node)))
+		lost.unreadable = true
 		return []gap{lost}
 	}
 	if n := f.graph.original(node); plan.HasClockTimers(n) && !slices.Contains(f.graph.operators, n) { // rebuilt timers fire again
 		gaps = append(gaps, newGap(fmt.Sprintf("nothing records when the timers of %s fired, or its keys expired", n.Name), columnar.MaxTime))
 	}
-	for _, g := range f.into(node) {
+	for _, g := range f.inputGaps(node) {
 		g.reaches = min(lastAffected(node, g.reaches), f.lastReplayed(f.graph.original(node)))
 		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // its final results had the rows
 		gaps = append(gaps, g)
@@ -149,7 +149,7 @@ func (f *gapFinder) on(e dsl.Edge) (gaps []gap) {
 // earlierVersionGaps returns a gap if a replay would not give the final windows that a kept operator has emitted.
 func (f *gapFinder) earlierVersionGaps(n *dsl.Node) []gap {
 	at, known := f.past.last.EmittedBy(n)
-	if !known || !f.graph.replaysFinals(n) || f.past.doubt(n) == "" {
+	if !known || !f.graph.replaysFinals(n) || f.past.staleReason(n) == "" {
 		return nil
 	}
 	return []gap{newGap(fmt.Sprintf("the final windows of %s are those of an earlier version", n.Name), eventtime.Sub(at, 1))}
@@ -212,15 +212,15 @@ func keepsStreams(n *dsl.Node) bool {
 	return !plan.ReadsOnlyTables(n) && !n.Op.Regroups && (!plan.JoinsTable(n) || n.Table != nil)
 }
 
-// remembers reports whether a row can affect an operator's results for later rows.
-func remembers(n *dsl.Node) bool {
+// rowsAffectLaterResults reports whether a row can affect an operator's results for later rows.
+func rowsAffectLaterResults(n *dsl.Node) bool {
 	return plan.Keyed(n) && !n.Op.Regroups && !n.Op.Lookup && !n.Op.ByCommit
 }
 
 // lastAffected returns the highest event time of an operator's results that input rows up to t can affect.
 func lastAffected(n *dsl.Node, t int64) int64 {
 	switch timing := plan.TimingOf(n); {
-	case !remembers(n) || t == columnar.MinTime || n.ByWindow != nil:
+	case !rowsAffectLaterResults(n) || t == columnar.MinTime || n.ByWindow != nil:
 		return t
 	case t < firstKept(n, n.Op.StateLayout):
 		return columnar.MinTime
@@ -247,7 +247,7 @@ func afterWindowsOf(timing *operators.Timing, t int64) int64 {
 // firstNeeded returns the earliest event time of the input that an operator's results from t on depend on.
 func firstNeeded(n *dsl.Node, t int64) int64 {
 	switch timing := plan.TimingOf(n); {
-	case !remembers(n) || t == columnar.MaxTime && timing != nil && timing.Reach > 0:
+	case !rowsAffectLaterResults(n) || t == columnar.MaxTime && timing != nil && timing.Reach > 0:
 		return t
 	case plan.FiltersByClock(n):
 		return firstKept(n, n.Op.StateLayout)
@@ -278,14 +278,14 @@ func firstComplete(n *dsl.Node, t int64) int64 {
 // operator accepts.
 func (g gap) harms(n *dsl.Node, open int64) bool {
 	switch {
-	case !remembers(n): // it keeps only its table
+	case !rowsAffectLaterResults(n): // it keeps only its table
 		return g.ofTable
 	case g.reaches == columnar.MinTime:
-		return g.total
+		return g.unreadable
 	case suppressesFor(n) > 0: // firstNeeded is earlier, so that a replay reads all that is left
-		return g.total || lastAffected(n, g.reaches) >= open
+		return g.unreadable || lastAffected(n, g.reaches) >= open
 	}
-	return g.total || g.reaches >= firstNeeded(n, open)
+	return g.unreadable || g.reaches >= firstNeeded(n, open)
 }
 
 func secondText(micros int64) string { return eventtime.Time(micros).Format(time.RFC3339) }

@@ -67,7 +67,7 @@ func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
 		case f.replays[source].repeatsArrivals:
 		case !f.past.plan.IsTableSource(source):
 			lost := arrivalGap(f.past.plan, source, f.past.last.HighestRead(f.past.recorded, source))
-			lost.total = true
+			lost.unreadable = true
 			gaps = append(gaps, lost)
 		case slices.Contains(node.StampedBy, source.Name):
 			gaps = append(gaps, arrivalGap(f.past.plan, source, columnar.MaxTime))
@@ -97,14 +97,14 @@ func (c *targetPosition) nextArrival() int64 {
 	return c.arrivals.TimeOf(offset)
 }
 
-// checkStamps asks for consent if a source's rows would be read again with another time of arrival.
-func (r *rewind) checkStamps(n *dsl.Node) {
+// checkArrivalTimes asks for consent if a source's rows would be read again with another time of arrival.
+func (r *rewind) checkArrivalTimes(n *dsl.Node) {
 	positions := r.positionsOf(n)
 	isStamped := func(sink *dsl.Node) bool { return sink.Kind == dsl.Sink && slices.Contains(sink.StampedBy, n.Name) }
 	stampsSink := slices.ContainsFunc(r.plan.Graph.Nodes, isStamped)
 	if stampsSink && slices.ContainsFunc(positions, func(c *targetPosition) bool { return c.moves() && c.arrivals == nil }) {
 		effect := fmt.Sprintf("all rows that it reads again could get the present time in the column %s", n.EventTime.Column)
-		r.needsConsent(arrivalGap(r.plan, n, columnar.MaxTime), effect)
+		r.requireAcceptGap(arrivalGap(r.plan, n, columnar.MaxTime), effect)
 	}
 	if r.chain == nil || !r.plan.RecordsArrivals(n) || !slices.ContainsFunc(positions, (*targetPosition).moves) {
 		return
@@ -114,7 +114,7 @@ func (r *rewind) checkStamps(n *dsl.Node) {
 	isInput := func(in committed.ChainRewind) bool { return in.Topic == r.plan.SourceTopic(n) }
 	if slices.ContainsFunc(r.chain.pending, isInput) && (stampsSink || slices.ContainsFunc(r.plan.Graph.Nodes, usesTime)) {
 		cause := fmt.Sprintf("the rows of source %s are written again as new records, which have yet to arrive", n.Name)
-		r.needsConsent(newGap(cause, columnar.MaxTime), "they would get the present time; to keep their times, stamp them in the first pipeline of the chain")
+		r.requireAcceptGap(newGap(cause, columnar.MaxTime), "they would get the present time; to keep their times, stamp them in the first pipeline of the chain")
 	}
 }
 

@@ -81,7 +81,7 @@ func warnOfDiscards(all []OperatorState) {
 
 // replacesStoredColumns reports whether an operator keeps its stored rows for want of input, but without a column
 // whose place another takes, there or in an aggregate behind it.
-func (r *rebuilds) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bool {
+func (r *rebuildPlanner) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bool {
 	replacesCalls := slices.ContainsFunc(r.p.plan.KeyedFrom(n), func(behind *dsl.Node) bool { return r.states[behind].discard.replaced })
 	return slices.ContainsFunc(g.feeds[n], func(f feed) bool {
 		return f.lack != "" && f.rows != nil && f.rows.discarded != nil && (f.rows.missing != nil || replacesCalls)
@@ -89,17 +89,17 @@ func (r *rebuilds) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bool {
 }
 
 // gapsOfFormerWindows returns the gaps that reach the stored state of an operator, and not that of its new windows.
-func (r *rebuilds) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps []gap) {
+func (r *rebuildPlanner) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps []gap) {
 	s := r.states[n]
-	if s.Entries == 0 || r.p.stored[s.as].layout == nil || !plan.Windowed(n) && !HasCalls(n) && !plan.FiltersByClock(n) {
+	if s.Entries == 0 || r.p.stored[s.stableName].layout == nil || !plan.Windowed(n) && !HasCalls(n) && !plan.FiltersByClock(n) {
 		return nil
 	}
-	needed := formerlyNeeded(r.p.past, n, r.p.stored[s.as].layout.Text, b.open(n))
+	needed := formerlyNeeded(r.p.past, n, r.p.stored[s.stableName].layout.Text, b.firstAccepted(n))
 	if needed == columnar.MaxTime {
 		return nil
 	}
 	for _, g := range b.allGapsOf(n) {
-		counted := g.harms(n, b.open(n)) && !r.p.past.onlyForgotten(n, g)
+		counted := g.harms(n, b.firstAccepted(n)) && !r.p.past.onlyForgotten(n, g)
 		if !counted && !g.givenUp && g.reaches != columnar.MinTime && g.reaches >= needed {
 			g.ofFormerWindows = true
 			gaps = append(gaps, g)
@@ -158,10 +158,10 @@ func reachOfLayout(layout string) (reach int64, bounded bool) {
 
 // isOnlyCopy reports whether a part that its query no longer has needs all rows of its streams, and some may be gone.
 // Nothing records which sources it has read, so all count.
-func (r *rebuilds) isOnlyCopy(ctx context.Context, s *OperatorState) (bool, error) {
+func (r *rebuildPlanner) isOnlyCopy(ctx context.Context, s *OperatorState) (bool, error) {
 	p := r.p
-	recorded, layout := p.Recorded.Epoch.Fingerprints, p.stored[s.as].layout
-	if recorded == nil || recorded.Parts[s.as] == "" || layout == nil {
+	recorded, layout := p.Recorded.Epoch.Fingerprints, p.stored[s.stableName].layout
+	if recorded == nil || recorded.Parts[s.stableName] == "" || layout == nil {
 		return false, nil
 	}
 	if _, bounded := reachOfLayout(layout.Text); bounded {

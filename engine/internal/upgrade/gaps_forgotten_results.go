@@ -22,11 +22,13 @@ import (
 
 const hasForgotten = "it has forgotten its final windows, and must now keep them"
 
-// mustRecall reports whether an operator has forgotten windows that it keeps in the present file.
-func (p past) mustRecall(n *dsl.Node) bool { return p.last.HasForgotten(n) && !plan.Forgets(n) }
+// needsForgottenWindows reports whether an operator has forgotten windows that it keeps in the present file.
+func (p past) needsForgottenWindows(n *dsl.Node) bool {
+	return p.last.HasForgotten(n) && !plan.Forgets(n)
+}
 
 // readerDecided reports whether a flag names an operator downstream of n, which then needs none of its own.
-func (r *rebuilds) readerDecided(n *dsl.Node) bool {
+func (r *rebuildPlanner) readerDecided(n *dsl.Node) bool {
 	named := func(reader *dsl.Node) bool { return r.p.policy.rebuilds(reader.Name) || r.p.policy.drops(reader.Name) }
 	return !r.p.policy.drops(n.Name) && slices.ContainsFunc(r.p.plan.KeyedFrom(n), named)
 }
@@ -38,7 +40,7 @@ func (p past) lacksFinals(n *dsl.Node) bool {
 
 // onlyForgotten reports whether a gap reaches no window that an operator still has.
 func (p past) onlyForgotten(n *dsl.Node, g gap) bool {
-	return p.lacksFinals(n) && !g.total && g.reaches < firstOpen(p.last, n)
+	return p.lacksFinals(n) && !g.unreadable && g.reaches < firstOpen(p.last, n)
 }
 
 // firstOpen returns the start of the first window that is not final, for an operator with dsl.ByWindow.
@@ -59,15 +61,15 @@ func leastOfWindows(n *dsl.Node, timeOf func(*dsl.Node) int64) int64 {
 	return least
 }
 
-// noteReopening sets planner.reopening for a rebuild. An operator needs its final windows if they change, or for a new reader.
-func (r *rebuilds) noteReopening(rebuilt []*dsl.Node) {
+// setReopening sets planner.reopening for a rebuild. An operator needs its final windows if they change, or for a new reader.
+func (r *rebuildPlanner) setReopening(rebuilt []*dsl.Node) {
 	others := slices.DeleteFunc(slices.Clone(rebuilt), func(n *dsl.Node) bool { return n.Op.Regroups || r.followsEditedColumns(n) })
 	upstream, downstream := plan.Feeding(r.p.plan.Graph, others...), plan.DownstreamOf(r.p.plan.Graph, others...)
 	r.p.reopening = slices.DeleteFunc(without(rebuilt, others), func(n *dsl.Node) bool { return n.Op.Regroups || upstream[n] || downstream[n] })
 }
 
 // followsEditedColumns reports whether an operator forgets, and only an edit of columns upstream asks for its rebuild.
-func (r *rebuilds) followsEditedColumns(n *dsl.Node) bool {
+func (r *rebuildPlanner) followsEditedColumns(n *dsl.Node) bool {
 	if !plan.Forgets(n) || !r.p.past.existed(n) || slices.Contains(r.p.asked.Rebuild, n.Name) {
 		return false
 	}
@@ -96,7 +98,7 @@ func (f *gapFinder) openOnlyGap(n *dsl.Node) gap {
 				open = max(open, plan.WindowStart(n, at))
 			}
 			if f.past.last.HasEnded(path.Origin) && feed.supply == fromOpen {
-				open = max(open, eventtime.Add(f.past.highestInto(path.Origin), 1))
+				open = max(open, eventtime.Add(f.past.highestEventTime(path.Origin), 1))
 			}
 		}
 	}

@@ -38,12 +38,12 @@ func (b *backfillPlan) replaysKeptRows(n *dsl.Node) bool {
 }
 
 // keepsRecentRows reports whether an operator is a filter by the clock that gets its own rows in place of its stream.
-func (u *rebuild) keepsRecentRows(n *dsl.Node) bool {
+func (u *rebuildUnit) keepsRecentRows(n *dsl.Node) bool {
 	return plan.FiltersByClock(n) && u.graph.lacking[n] != ""
 }
 
 // describeInput is describeReads for the rebuild of an operator.
-func (u *rebuild) describeInput(s *OperatorState) string {
+func (u *rebuildUnit) describeInput(s *OperatorState) string {
 	if len(s.Reads) == 0 && u.keepsRecentRows(s.node) {
 		return "only the rows that it holds"
 	}
@@ -51,7 +51,7 @@ func (u *rebuild) describeInput(s *OperatorState) string {
 }
 
 // lackedColumns returns the columns for want of which a filter by the clock cannot keep its rows over a gap.
-func (u *rebuild) lackedColumns(n *dsl.Node) (names []string) {
+func (u *rebuildUnit) lackedColumns(n *dsl.Node) (names []string) {
 	layout, hasState := u.graph.layouts[n]
 	if !plan.FiltersByClock(n) || !hasState || len(u.lost) == 0 || u.replaysKeptRows(n) || !u.graph.replaysStream(n) {
 		return nil

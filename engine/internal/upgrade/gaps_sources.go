@@ -118,7 +118,7 @@ func (all *replays) of(ctx context.Context, n *dsl.Node) (*replay, error) {
 	err := all.inspect(ctx, n, source, r)
 	if errors.Is(err, connectors.ErrNoReplay) {
 		lost := newGap(fmt.Sprintf("source %s %v", n.Name, err), all.last.HighestRead(all.recorded, n))
-		lost.total = true
+		lost.unreadable = true
 		r.gaps = []gap{lost}
 	} else if err != nil {
 		return nil, fmt.Errorf("source %s: %w", n.Name, err)
@@ -353,7 +353,7 @@ func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index time
 	}
 	if deleted != nil {
 		g := newGap(fmt.Sprintf("records of source %s are deleted (%s)", n.Name, someOf(deleted)), deletedEnd)
-		g.atStart = true
+		g.byRetention = true
 		gaps = append(gaps, g)
 	}
 	if compacted != nil {
@@ -373,7 +373,7 @@ func (all *replays) checkRead(ctx context.Context, graph *backfillGraph, err err
 		return err
 	}
 	losses := func(r *replay) []gap {
-		return slices.DeleteFunc(slices.Clone(r.gaps), func(g gap) bool { return g.atStart })
+		return slices.DeleteFunc(slices.Clone(r.gaps), func(g gap) bool { return g.byRetention })
 	}
 	again := newReplays(all.plannerEnv, all.recorded)
 	for _, n := range graph.sources() {

@@ -121,8 +121,8 @@ func (p *planner) includedBehind(n *dsl.Node) bool {
 // changelogLost reports whether the changelog has lost records that no checkpoint has.
 func (p *planner) changelogLost() bool { return len(p.Changelog.Lost) > 0 && !p.Changelog.Covered }
 
-// wayBack returns the way to keep unusable state as it is.
-func (p *planner) wayBack() string {
+// keepStateRemedy returns the way to keep unusable state as it is.
+func (p *planner) keepStateRemedy() string {
 	if p.changelogLost() {
 		return "start a worker whose state directory has a checkpoint from after the lost records"
 	}

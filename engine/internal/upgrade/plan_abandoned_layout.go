@@ -60,7 +60,7 @@ func (p *planner) planAbandoned(ctx context.Context, s *shard.Shard) (refused []
 	}
 	repeats := func(n *dsl.Node) bool { return recovery.Repeats(n, p.last.StableName(n)) }
 	for _, state := range all {
-		loses := slices.Contains(cut.Lacking, state.as) && state.node != nil && (state.Fate != StateRebuilt || state.incomplete)
+		loses := slices.Contains(cut.Lacking, state.stableName) && state.node != nil && (state.Fate != StateRebuilt || state.incomplete)
 		consents := state.dropped && slices.Contains(p.policy.Drop, state.Operator) // "all" was not meant for state that fits
 		if loses && !consents || slices.ContainsFunc(state.rebuilds, repeats) {
 			return nil, s.UndrainableError()

@@ -38,7 +38,7 @@ func findChanges(p *planner) []OperatorState {
 	for _, as := range slices.Sorted(maps.Keys(p.stored)) {
 		lostEarlier := p.Recorded.Epoch.Names != nil && had[as] == ""
 		if entries := p.stored[as].entries(); has[as] == "" && entries > 0 && !lostEarlier {
-			all = append(all, removed(p, OperatorState{Operator: cmp.Or(had[as], as), Entries: entries, as: as}))
+			all = append(all, removed(p, OperatorState{Operator: cmp.Or(had[as], as), Entries: entries, stableName: as}))
 		}
 	}
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
@@ -46,10 +46,10 @@ func findChanges(p *planner) []OperatorState {
 }
 
 func changeOf(p *planner, n *dsl.Node) OperatorState {
-	s := OperatorState{Operator: n.Name, Fate: StateKept, as: p.last.StableName(n), node: n}
-	stored := p.stored[s.as]
+	s := OperatorState{Operator: n.Name, Fate: StateKept, stableName: p.last.StableName(n), node: n}
+	stored := p.stored[s.stableName]
 	s.Entries = stored.entries()
-	columns, misfit := conversionOf(p, n), p.past.misfit(n)
+	columns, misfit := conversionOf(p, n), p.past.whyPartUnfit(n)
 	s.discard = discardOf(p.past, columns)
 	switch {
 	case p.changelogLost() && !p.past.isNew(n): // nothing tells whose records are gone
@@ -59,7 +59,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		}
 	case p.past.interrupted(n):
 		s.set(unfit, "a rebuild of its state was interrupted")
-	case slices.Contains(p.Recorded.Epoch.Lacking, s.as):
+	case slices.Contains(p.Recorded.Epoch.Lacking, s.stableName):
 		s.set(unfit, lacksRowsInTransit)
 	case p.last.RetractsOtherRows(columns.former(n), &p.Recorded.Epoch):
 		s.set(unfit, cmp.Or(p.last.OutsideVerdict(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"))
@@ -83,7 +83,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	}
 	checkClock(p, &s)
 	addLosses(p, &s)
-	if (s.Entries > 0 || n.Op.ReadsClock) && p.setBack.spoils(p.plan, n) {
+	if (s.Entries > 0 || n.Op.ReadsClock) && p.setBack.invalidates(p.plan, n) {
 		s.set(unusable, "its state depends on the order of rows in time, so its time cannot be set back")
 		s.Remedy = "to keep it, and wait until the clock has caught up, run without --drop-state"
 	}
@@ -113,9 +113,9 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 		why = "its keys, its window, its condition or the columns that it stores have changed"
 	}
 	if why == "" && lack != nil && !lack.Optional {
-		why, s.takesNulls = lack.Text, lack.nullsFit
+		why, s.acceptsNulls = lack.Text, lack.nullsFit
 	}
-	if why == "" && p.past.mustRecall(n) {
+	if why == "" && p.past.needsForgottenWindows(n) {
 		why = hasForgotten
 	}
 	if why == "" {
@@ -126,7 +126,7 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 		return
 	}
 	describeKept(p, s, layout)
-	if doubt := cmp.Or(why, requestedDoubt(p, n), p.past.doubt(n)); doubt != "" {
+	if doubt := cmp.Or(why, requestedStaleReason(p, n), p.past.staleReason(n)); doubt != "" {
 		s.set(stale, doubt)
 		s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.past.formatChanged(n) // by the upgrade, not by the user
 	}
@@ -152,7 +152,7 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != "" && layout.Text == t.FormerLayout {
 		s.Reason = "its open windows finish on their old grid, and later ones follow the zone"
 	}
-	was := p.Recorded.Epoch.Names.Owners(dsl.Operator)[s.as]
+	was := p.Recorded.Epoch.Names.Owners(dsl.Operator)[s.stableName]
 	if p.past.isNew(n) {
 		s.Reason, s.warn = "an earlier version of the pipeline left it; rows that were read since are not in it", true
 	} else if was != "" && was != n.Name {
@@ -160,8 +160,8 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	}
 }
 
-// requestedDoubt returns a reason to rebuild an operator that counts only if the policy asks for it, or "".
-func requestedDoubt(p *planner, n *dsl.Node) string {
+// requestedStaleReason returns a reason to rebuild an operator that counts only if the policy asks for it, or "".
+func requestedStaleReason(p *planner, n *dsl.Node) string {
 	as := p.last.StableName(n)
 	renewed := renewedSources(p.past, p.policy, n)
 	switch {
@@ -172,8 +172,8 @@ func requestedDoubt(p *planner, n *dsl.Node) string {
 	case plan.ReadsOnlyTables(n) && p.Recorded.Epoch.Assumes(dsl.Operator, as, as):
 		return "an older Millrace built its state, and did not notice every edit"
 	case renewed != nil:
-		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, oldWay(p.past, renewed[0]))
-	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.doubt(n) == "" && p.last.CodeMayDiffer(n):
+		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, outdatedReading(p.past, renewed[0]))
+	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.staleReason(n) == "" && p.last.CodeMayDiffer(n):
 		return "its Go code or its settings may have changed"
 	}
 	return ""

@@ -59,8 +59,8 @@ func onArrivalClock(p *plan.Plan) (sources []*dsl.Node) {
 	return sources
 }
 
-// spoils reports whether an operator's state would give wrong results after its time has gone back. b may be nil.
-func (b *setBack) spoils(p *plan.Plan, n *dsl.Node) bool {
+// invalidates reports whether an operator's state would give wrong results after its time has gone back. b may be nil.
+func (b *setBack) invalidates(p *plan.Plan, n *dsl.Node) bool {
 	if b == nil || !plan.DownstreamOf(p.Graph, b.sources...)[n] || n.Op.Lookup {
 		return false
 	}

@@ -47,11 +47,11 @@ type OperatorState struct {
 	// Source is set if Operator names a source. If that was removed, Entries counts the unread records of its intake.
 	Source bool `json:"source,omitempty"`
 
-	as      string // stable name
-	outbox  string // stable name of a sink whose waiting rows are lost
-	dropped bool   // lost, and StatePolicy.Drop allows it
-	warn    bool   // the run starts with a warning
-	waits   bool   // its fate follows from a rebuild that is refused
+	stableName string // stable name
+	outbox     string // stable name of a sink whose waiting rows are lost
+	dropped    bool   // lost, and StatePolicy.Drop allows it
+	warn       bool   // the run starts with a warning
+	waits      bool   // its fate follows from a rebuild that is refused
 
 	// Of an operator:
 	node     *dsl.Node // nil if the file no longer has it
@@ -59,12 +59,12 @@ type OperatorState struct {
 	cause    string // the change in words, with which Reason begins
 	absent   bool   // it has no state that a plan could list
 	onlyLoss bool   // it is stale only because it has a loss
-	judged   bool
+	decided  bool
 	follows  bool // it is downstream of an operator that is rebuilt
 
-	incomplete bool // its rebuild lacks input
-	takesNulls bool // it is unfit only because buffered rows lack columns that allow null
-	implied    bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
+	incomplete   bool // its rebuild lacks input
+	acceptsNulls bool // it is unfit only because buffered rows lack columns that allow null
+	implied      bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
 
 	conversion *conversion // if only its calls differ from those of its state
 	converted  bool        // the run carries that out, unless it is refused
@@ -75,13 +75,13 @@ type OperatorState struct {
 	refill *backfillGraph // if its state fits, except for the columns that it stores
 
 	// What the run does for it:
-	rebuilds []*dsl.Node // the operators that it rebuilds
-	reloads  []*dsl.Node // those that get only their tables again
-	refresh  *refresh    // of a sink
-	stale    []*dsl.Node // the operators that get the verdict, unless they are rebuilt
-	verdict  string
-	outside  *dsl.Node    // the source or sink, if this is the plan for its verdict
-	loss     monitor.Lost // what discarding the outbox loses
+	rebuilds  []*dsl.Node // the operators that it rebuilds
+	reloads   []*dsl.Node // those that get only their tables again
+	refresh   *refresh    // of a sink
+	stale     []*dsl.Node // the operators that get the verdict, unless they are rebuilt
+	verdict   string
+	connector *dsl.Node    // the source or sink, if this is the plan for its verdict
+	loss      monitor.Lost // what discarding the outbox loses
 }
 
 // hasState reports whether replacing an operator's state can lose anything.
@@ -149,13 +149,13 @@ type StatePolicy struct {
 }
 
 // rebuilds reports whether the policy asks to rebuild the node of this name.
-func (s *StatePolicy) rebuilds(name string) bool { return names(s.Rebuild, name) }
+func (s *StatePolicy) rebuilds(name string) bool { return policyNames(s.Rebuild, name) }
 
 // drops reports whether the policy allows to discard what the node of this name has.
-func (s *StatePolicy) drops(name string) bool { return names(s.Drop, name) }
+func (s *StatePolicy) drops(name string) bool { return policyNames(s.Drop, name) }
 
-// names reports whether a policy's list includes a node. A table source stands for its operator.
-func names(list []string, node string) bool {
+// policyNames reports whether a policy's list includes a node. A table source stands for its operator.
+func policyNames(list []string, node string) bool {
 	return slices.ContainsFunc(list, func(name string) bool { return name == AllOperators || name == node || name+".table" == node })
 }
 

@@ -56,8 +56,8 @@ func (p past) formerInputs(nodes ...*dsl.Node) (all []committed.Input) {
 	return all
 }
 
-// highestInto returns a bound of the event times in the rows that earlier runs have read for a node.
-func (p past) highestInto(n *dsl.Node) int64 {
+// highestEventTime returns a bound of the event times in the rows that earlier runs have read for a node.
+func (p past) highestEventTime(n *dsl.Node) int64 {
 	t := columnar.MinTime
 	for _, source := range plan.SourcesOf(n) {
 		if !p.plan.IsTableSource(source) {
@@ -72,9 +72,9 @@ func (p past) highestInto(n *dsl.Node) int64 {
 	return t
 }
 
-// highestKnownInto is highestInto, or if that is unknown, the highest time that any input is known to have reached.
-func (p past) highestKnownInto(n *dsl.Node) int64 {
-	if t := p.highestInto(n); t != columnar.MaxTime {
+// highestKnownEventTime is highestInto, or if that is unknown, the highest time that any input is known to have reached.
+func (p past) highestKnownEventTime(n *dsl.Node) int64 {
+	if t := p.highestEventTime(n); t != columnar.MaxTime {
 		return t
 	}
 	t := columnar.MinTime
@@ -122,8 +122,8 @@ func (p past) abandoned() []string {
 	})
 }
 
-// doubt returns why the readable state of an operator is not what this file would have made it, or "".
-func (p past) doubt(n *dsl.Node) string {
+// staleReason returns why the readable state of an operator is not what this file would have made it, or "".
+func (p past) staleReason(n *dsl.Node) string {
 	as := p.last.StableName(n)
 	if v, stale := p.last.Verdict(n); stale {
 		return v.Reason

@@ -49,7 +49,7 @@ func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
 			return "the columns of " + table.Name + " were edited"
 		case slices.Contains(s.reloads, table) && plan.ReadsOnlyTables(table):
 			return table.Name + " is computed from its tables again"
-		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.as == p.last.StableName(table):
+		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.stableName == p.last.StableName(table):
 			return table.Name + " loses rows"
 		}
 	}

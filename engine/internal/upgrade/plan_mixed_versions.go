@@ -15,7 +15,7 @@ func Mixed(ctx context.Context, s *shard.Shard, policy *StatePolicy) (names []st
 		return nil, err
 	}
 	for _, f := range p.plan.Stages {
-		if cmp.Or(p.past.doubt(f.Head), requestedDoubt(p, f.Head)) != "" {
+		if cmp.Or(p.past.staleReason(f.Head), requestedStaleReason(p, f.Head)) != "" {
 			names = append(names, f.Head.Name)
 		}
 	}

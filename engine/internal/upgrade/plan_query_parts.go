@@ -63,8 +63,8 @@ func (p past) queryOf(operator string) string {
 	return ""
 }
 
-// misfit returns why a part cannot continue although an operator that the user has written could, or "".
-func (p past) misfit(n *dsl.Node) string {
+// whyPartUnfit returns why a part cannot continue although an operator that the user has written could, or "".
+func (p past) whyPartUnfit(n *dsl.Node) string {
 	switch {
 	case slices.ContainsFunc(n.Inputs, hasConstants) && p.isAddedLate(n):
 		return "it is new, and lacks the constant rows of a query"
@@ -80,8 +80,8 @@ func (p past) misfit(n *dsl.Node) string {
 	return ""
 }
 
-func (p past) hasMisfit() bool {
-	return slices.ContainsFunc(p.plan.Stages, func(f *plan.Fragment) bool { return p.misfit(f.Head) != "" })
+func (p past) hasUnfitPart() bool {
+	return slices.ContainsFunc(p.plan.Stages, func(f *plan.Fragment) bool { return p.whyPartUnfit(f.Head) != "" })
 }
 
 // hadState reports whether a query had a keyed part in the last epoch.
@@ -152,9 +152,9 @@ func aggregatesNulls(p *plan.Plan, n *dsl.Node, g gap) bool {
 	return n.PartOf != "" && strings.HasPrefix(g.cause, keptNulls) && slices.ContainsFunc(p.KeyedFrom(n), HasCalls)
 }
 
-// judgeRemoved decides the fate of state without an operator. The rebuild of a query discards that of its former parts,
+// decideRemoved decides the fate of state without an operator. The rebuild of a query discards that of its former parts,
 // unless it lacks input: then that state may be the only copy of results.
-func (r *rebuilds) judgeRemoved(ctx context.Context, s *OperatorState) error {
+func (r *rebuildPlanner) decideRemoved(ctx context.Context, s *OperatorState) error {
 	policy, query := r.p.policy, r.p.past.queryOf(s.Operator)
 	if query == "" {
 		s.markLost(policy)
@@ -170,7 +170,7 @@ func (r *rebuilds) judgeRemoved(ctx context.Context, s *OperatorState) error {
 	}
 	if incomplete {
 		s.Reason += ", and input that it may have had is gone"
-		s.Remedy = fmt.Sprintf("%s; or to rebuild from what is left, %s --accept-gap", r.p.wayBack(), s.Remedy)
+		s.Remedy = fmt.Sprintf("%s; or to rebuild from what is left, %s --accept-gap", r.p.keepStateRemedy(), s.Remedy)
 	}
 	if policy.rebuilds(query) && (!incomplete || policy.AcceptGap) {
 		s.Fate, s.dropped = StateLost, true
@@ -181,8 +181,8 @@ func (r *rebuilds) judgeRemoved(ctx context.Context, s *OperatorState) error {
 	return nil
 }
 
-// shareConsent adds --accept-gap to the rebuilds that are advised for a query's parts, if one of them needs it.
-func shareConsent(p past, all []OperatorState) {
+// shareAcceptGap adds --accept-gap to the rebuilds that are advised for a query's parts, if one of them needs it.
+func shareAcceptGap(p past, all []OperatorState) {
 	for i := range all {
 		s := &all[i]
 		flag := "--rebuild-state " + p.queryOf(s.Operator) + " "
@@ -206,7 +206,7 @@ func rewordParts(p past, all []OperatorState) {
 			return flag + " " + cmp.Or(p.queryOf(name), name)
 		})
 	}
-	shareConsent(p, all)
+	shareAcceptGap(p, all)
 }
 
 var partFlag = regexp.MustCompile(`--(rebuild|drop)-state [\w-]+` + partSeparator + `[\w-]+(\.\w+)?`)

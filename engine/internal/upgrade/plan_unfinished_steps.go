@@ -24,9 +24,9 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 	}
 	last := &p.Recorded.Epoch
 	for _, as := range slices.Sorted(maps.Keys(last.Unfinished)) {
-		i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == as && !s.Sink })
+		i := slices.IndexFunc(all, func(s OperatorState) bool { return s.stableName == as && !s.Sink })
 		if i < 0 {
-			i, all = len(all), append(all, OperatorState{Operator: last.Names.Owners(dsl.Operator)[as], as: as})
+			i, all = len(all), append(all, OperatorState{Operator: last.Names.Owners(dsl.Operator)[as], stableName: as})
 		}
 		s := &all[i]
 		if s.dropped {
@@ -42,7 +42,7 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 		}
 		if p.changelogLost() {
 			s.Reason += ", and " + p.Changelog.Error()
-			s.Remedy = fmt.Sprintf("%s; to discard its state, which cannot be rebuilt, run with --drop-state %s", p.wayBack(), s.Operator)
+			s.Remedy = fmt.Sprintf("%s; to discard its state, which cannot be rebuilt, run with --drop-state %s", p.keepStateRemedy(), s.Operator)
 		}
 	}
 	return all

@@ -12,7 +12,7 @@ import (
 
 // drop gives up an operator's state, which the run refuses unless the policy allows it. That discards what the operator
 // has from streams, but not its tables: it is reloaded. The tables that are computed from it follow.
-func (r *rebuilds) drop(s *OperatorState) {
+func (r *rebuildPlanner) drop(s *OperatorState) {
 	s.markLost(r.p.policy)
 	if n := s.node; n.Table != nil || len(n.TableInputs()) > 0 {
 		r.reload(n)
@@ -20,7 +20,7 @@ func (r *rebuilds) drop(s *OperatorState) {
 }
 
 // reload makes the run load an operator's tables again. Their new rows do not match those that its holders have.
-func (r *rebuilds) reload(n *dsl.Node) {
+func (r *rebuildPlanner) reload(n *dsl.Node) {
 	r.reloaded = append(r.reloaded, n)
 	for _, f := range r.p.plan.Stages {
 		holder := r.states[f.Head]
@@ -47,7 +47,7 @@ func (r *rebuilds) reload(n *dsl.Node) {
 }
 
 // checkReloads lists the reloaded operators with every state that is lost, unless their tables cannot be read.
-func (r *rebuilds) checkReloads(ctx context.Context, all []OperatorState) error {
+func (r *rebuildPlanner) checkReloads(ctx context.Context, all []OperatorState) error {
 	var reloaded []*dsl.Node
 	for _, n := range r.reloaded {
 		if !slices.ContainsFunc(all, func(by OperatorState) bool { return slices.Contains(by.reloads, n) }) { // or a rebuild has planned that
@@ -92,12 +92,12 @@ func recordLosses(p *planner, found []OperatorState) {
 		}
 		if s.verdict == addedLate && !s.dropped {
 			cause = "it was added after input was read"
-		} else if s.verdict == nullsHeld && s.takesNulls {
+		} else if s.verdict == nullsHeld && s.acceptsNulls {
 			cause = "rows that it held lack a column that was added to its input"
 		} else if !s.dropped || s.change == unusable && p.Resume.ReadsAllAgain(p.Recorded, plan.SourcesOf(n), p.plan) {
 			continue
 		}
-		if highest := p.past.highestInto(n); highest != columnar.MinTime {
+		if highest := p.past.highestEventTime(n); highest != columnar.MinTime {
 			p.last.AddLoss(n, p.last.NewLoss(n, cause, firstComplete(n, highest)))
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/text/shell"
 )
 
-// rebuilds decides what becomes of each operator, from the sources down; see the package's table.
-type rebuilds struct {
+// rebuildPlanner decides what becomes of each operator, from the sources down; see the package's table.
+type rebuildPlanner struct {
 	p      *planner
 	states map[*dsl.Node]*OperatorState
 	queue  []*dsl.Node // the operators that are yet to be judged
@@ -22,7 +22,7 @@ type rebuilds struct {
 
 // planOperators decides the fates of changed operators. It adds the plans for the sources that have a verdict.
 func planOperators(ctx context.Context, p *planner, operators []OperatorState) ([]OperatorState, error) {
-	r := &rebuilds{p: p, states: map[*dsl.Node]*OperatorState{}}
+	r := &rebuildPlanner{p: p, states: map[*dsl.Node]*OperatorState{}}
 	for i := range operators {
 		if s := &operators[i]; s.node != nil {
 			r.states[s.node] = s
@@ -31,31 +31,31 @@ func planOperators(ctx context.Context, p *planner, operators []OperatorState) (
 	for _, f := range p.plan.Stages {
 		r.queue = append(r.queue, f.Head)
 	}
-	sources, err := r.judgeSources(ctx)
+	sources, err := r.planSourceVerdicts(ctx)
 	for ; err == nil && len(r.queue) > 0; r.queue = r.queue[1:] {
-		err = r.judge(ctx, r.states[r.queue[0]])
+		err = r.decideOperator(ctx, r.states[r.queue[0]])
 	}
 	for i := range operators {
 		if s := &operators[i]; err == nil && s.node == nil && s.change == unusable {
-			err = r.judgeRemoved(ctx, s)
+			err = r.decideRemoved(ctx, s)
 		}
 	}
 	if err == nil {
 		err = r.checkReloads(ctx, operators)
 	}
-	r.noteReopening(r.rebuilt)
+	r.setReopening(r.rebuilt)
 	all := append(sources, operators...)
 	markWaiting(all)
 	return all, err
 }
 
-// judge decides the fate of one operator, and of those that can be rebuilt only with it.
-func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
+// decideOperator decides the fate of one operator, and of those that can be rebuilt only with it.
+func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) error {
 	p, n := r.p, s.node
-	if s.change == unchanged || s.judged || slices.Contains(r.rebuilt, n) || slices.Contains(r.reloaded, n) {
+	if s.change == unchanged || s.decided || slices.Contains(r.rebuilt, n) || slices.Contains(r.reloaded, n) {
 		return nil
 	}
-	s.judged = true
+	s.decided = true
 	droppedPart := n.PartOf != "" && s.change == unfit && p.policy.drops(s.Operator) && !p.rebuildRequested(n)
 	requested := s.follows && !droppedPart || p.rebuildRequested(n) || s.cause == hasForgotten && r.readerDecided(n)
 	if s.change == unusable {
@@ -68,7 +68,7 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 	}
 	if s.conversion != nil {
 		requested = requested || r.followsRequestedColumns(n) && len(s.conversion.added) > 0
-		if converts, err := r.judgeColumns(ctx, s, requested); converts || err != nil {
+		if converts, err := r.planConversion(ctx, s, requested); converts || err != nil {
 			return err
 		}
 	}
@@ -91,15 +91,15 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 		obstacle = fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, newTargetFor(r.p.past, sink))
 	}
 	switch {
-	case s.change == unfit && s.takesNulls && len(u.lost) > 0 && !p.policy.drops(s.Operator):
+	case s.change == unfit && s.acceptsNulls && len(u.lost) > 0 && !p.policy.drops(s.Operator):
 		s.keepWithNulls()
 	case s.change == stale && obstacle != "":
 		s.Reason, s.warn = s.Reason+"; it cannot be rebuilt, because "+obstacle, true
 	case obstacle != "":
-		s.Reason, s.Remedy = s.Reason+"; it cannot be rebuilt, because "+obstacle, r.wayBack(n)
+		s.Reason, s.Remedy = s.Reason+"; it cannot be rebuilt, because "+obstacle, r.keepStateRemedy(n)
 		r.drop(s)
 	case requested && consents:
-		r.begin(s, u)
+		r.acceptRebuild(s, u)
 	case p.policy.drops(s.Operator):
 		r.drop(s)
 	default:
@@ -110,7 +110,7 @@ func (r *rebuilds) judge(ctx context.Context, s *OperatorState) error {
 
 // obstacle returns why an operator is not rebuilt whatever the flags, or "". State that fits is never replaced by
 // less. wanted is set if the flags suffice otherwise.
-func (r *rebuilds) obstacle(s *OperatorState, u *rebuild, wanted bool) string {
+func (r *rebuildPlanner) obstacle(s *OperatorState, u *rebuildUnit, wanted bool) string {
 	switch {
 	case u.blocked != "":
 		return u.blocked
@@ -129,7 +129,7 @@ func (r *rebuilds) obstacle(s *OperatorState, u *rebuild, wanted bool) string {
 }
 
 // sinkInTheWay returns a sink that would refuse the run if state that fits were rebuilt, or nil.
-func (r *rebuilds) sinkInTheWay(s *OperatorState, u *rebuild) *dsl.Node {
+func (r *rebuildPlanner) sinkInTheWay(s *OperatorState, u *rebuildUnit) *dsl.Node {
 	if s.change != stale {
 		return nil
 	}
@@ -145,7 +145,7 @@ func remedyOf(gaps []gap, prefix string) string {
 }
 
 // advise names the flag that rebuilds stale state, if it would.
-func (r *rebuilds) advise(ctx context.Context, s *OperatorState) {
+func (r *rebuildPlanner) advise(ctx context.Context, s *OperatorState) {
 	if !r.p.advises && !s.warn || s.absent {
 		return
 	}
@@ -160,8 +160,8 @@ func (r *rebuilds) advise(ctx context.Context, s *OperatorState) {
 	s.Remedy = fmt.Sprintf("to recompute it from the input, %srun with --rebuild-state %s", first, s.Operator)
 }
 
-// begin makes the run rebuild a unit. The operators that have taken its results as a stream are stale then.
-func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
+// acceptRebuild makes the run rebuild a unit. The operators that have taken its results as a stream are stale then.
+func (r *rebuildPlanner) acceptRebuild(s *OperatorState, u *rebuildUnit) {
 	r.rebuilt = without(union(r.rebuilt, u.members), u.emptied)
 	r.reloaded = without(union(r.reloaded, u.emptied), r.rebuilt)
 	s.Fate = StateRebuilt
@@ -175,16 +175,16 @@ func (r *rebuilds) begin(s *OperatorState, u *rebuild) {
 		s.Reason += shortfall
 		s.warn = true
 	}
-	s.warn = noteOtherColumns(r.p.past, s) || s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
+	s.warn = explainOtherColumns(r.p.past, s) || s.warn || slices.ContainsFunc(s.Reads, func(r Reread) bool { return r.Changed })
 	for _, n := range r.p.plan.KeyedFrom(u.members...) {
 		if other := r.states[n]; other != s && other.change != unusable && (!s.implied || slices.Contains(u.members, n)) {
-			r.follow(other, s, slices.Contains(u.members, n))
+			r.markDownstream(other, s, slices.Contains(u.members, n))
 		}
 	}
 }
 
-// follow notes that an operator is downstream of a rebuild, or a member of it.
-func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
+// markDownstream notes that an operator is downstream of a rebuild, or a member of it.
+func (r *rebuildPlanner) markDownstream(s, upstream *OperatorState, member bool) {
 	if s.follows && !member || s.Fate == StateLost && s.dropped && !member || s.Fate == StateRebuilt && !s.Refused {
 		return
 	}
@@ -205,15 +205,15 @@ func (r *rebuilds) follow(s, upstream *OperatorState, member bool) {
 		s.warn, s.dropped = false, false
 		return
 	}
-	s.Fate, s.judged = StateKept, false
+	s.Fate, s.decided = StateKept, false
 	r.queue = append(r.queue, s.node)
 }
 
 // refuse keeps the run from starting until the user has chosen.
-func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
+func (r *rebuildPlanner) refuse(s *OperatorState, u *rebuildUnit) {
 	s.Fate, s.Refused = StateRebuilt, true
 	s.Reads, s.rebuilds = u.reads(), r.p.plan.KeyedFrom(u.members...)
-	noteOtherColumns(r.p.past, s)
+	explainOtherColumns(r.p.past, s)
 	if plan.HasClockTimers(s.node) {
 		s.Reason += "; in a rebuild, " + timersRestart
 	}
@@ -226,7 +226,7 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 		flags += " --accept-gap"
 		reads += remedyOf(u.lost, "; to need no --accept-gap, ")
 	}
-	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.wayBack(s.node))
+	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.keepStateRemedy(s.node))
 	if len(u.lost) > 0 && u.keepsRecentRows(s.node) {
 		s.Remedy += "; to compute it from the remaining input instead, run " + shell.Rewind(r.p.plan.Graph.Name, "earliest --accept-gap")
 	}
@@ -235,11 +235,11 @@ func (r *rebuilds) refuse(s *OperatorState, u *rebuild) {
 	}
 }
 
-func (r *rebuilds) wayBack(n *dsl.Node) string {
+func (r *rebuildPlanner) keepStateRemedy(n *dsl.Node) string {
 	if r.p.past.interrupted(n) {
 		return "nothing can bring its old state back"
 	}
-	return r.p.wayBack()
+	return r.p.keepStateRemedy()
 }
 
 // markWaiting marks the operators that only a refused rebuild includes.

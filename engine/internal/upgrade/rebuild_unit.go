@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// rebuild is some operators that can be rebuilt only together. A table sends each row once, and retracts it later.
+// rebuildUnit is some operators that can be rebuilt only together. A table sends each row once, and retracts it later.
 // So whatever holds its rows is rebuilt with it.
-type rebuild struct {
+type rebuildUnit struct {
 	*backfillPlan
 	members []*dsl.Node
 	// emptied are the members whose streams cannot be read at all. They get only their tables.
@@ -20,14 +20,14 @@ type rebuild struct {
 }
 
 // unitOf plans the rebuild of some operators, or of the holders of a source's table.
-func (r *rebuilds) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebuild, error) {
+func (r *rebuildPlanner) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebuildUnit, error) {
 	u, err := r.closeOver(ctx, seeds)
 	if err != nil {
 		return nil, err
 	}
 	// A reader of windows gets the final ones from a replay, which is not what a stale operator has emitted.
 	for _, f := range r.p.plan.Stages {
-		if n := f.Head; u.graph.replaysFinals(n) && r.p.past.doubt(n) != "" {
+		if n := f.Head; u.graph.replaysFinals(n) && r.p.past.staleReason(n) != "" {
 			seeds = append(slices.Clip(seeds), n)
 		}
 	}
@@ -42,14 +42,14 @@ func (r *rebuilds) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebuild, er
 }
 
 // isWhole reports whether the members get all rows, also those of the final windows that they then forget.
-func (u *rebuild) isWhole() bool {
+func (u *rebuildUnit) isWhole() bool {
 	lacksFinals := func(n *dsl.Node) bool { return plan.Forgets(n) && len(u.allGapsOf(n)) > 0 }
 	return len(u.lost)+len(u.lacking) == 0 && !slices.ContainsFunc(u.members, lacksFinals)
 }
 
 // closeOver adds members until the backfill computes all that it would leave inconsistent, and can open its sources.
-func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, error) {
-	u := &rebuild{members: holdersOf(r.p.plan, withNewTables(r.p.past, seeds)...)}
+func (r *rebuildPlanner) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuildUnit, error) {
+	u := &rebuildUnit{members: holdersOf(r.p.plan, withNewTables(r.p.past, seeds)...)}
 	var unreadable []gap
 	for {
 		var err error
@@ -89,7 +89,7 @@ func (r *rebuilds) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuild, 
 }
 
 // shortfall returns a clause on the gaps of the rebuild, or "". incomplete introduces those that reach the new state.
-func (u *rebuild) shortfall(incomplete string) string {
+func (u *rebuildUnit) shortfall(incomplete string) string {
 	gaps := slices.Concat(u.lost, u.lacking)
 	switch {
 	case len(gaps) == 0:
@@ -102,9 +102,9 @@ func (u *rebuild) shortfall(incomplete string) string {
 
 // firstUnreadable returns a member with a source that cannot be read again, or nil. A lookup comes last: it
 // may read its stream only for the others.
-func (u *rebuild) firstUnreadable() (found *dsl.Node) {
+func (u *rebuildUnit) firstUnreadable() (found *dsl.Node) {
 	for _, n := range u.members {
-		if len(u.unreadable(n)) > 0 && (found == nil || !remembers(found) && remembers(n)) {
+		if len(u.unreadable(n)) > 0 && (found == nil || !rowsAffectLaterResults(found) && rowsAffectLaterResults(n)) {
 			found = n
 		}
 	}
@@ -112,9 +112,9 @@ func (u *rebuild) firstUnreadable() (found *dsl.Node) {
 }
 
 // backfillWith plans the backfill of all that is decided so far, and of some more operators.
-func (r *rebuilds) backfillWith(ctx context.Context, members, emptied []*dsl.Node) (*backfillPlan, error) {
+func (r *rebuildPlanner) backfillWith(ctx context.Context, members, emptied []*dsl.Node) (*backfillPlan, error) {
 	rebuilt := without(union(r.rebuilt, members), emptied)
-	r.noteReopening(rebuilt)
+	r.setReopening(rebuilt)
 	return r.p.planRebuild(ctx, rebuilt, without(union(r.reloaded, emptied), rebuilt))
 }
 

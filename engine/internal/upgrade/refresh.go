@@ -62,7 +62,7 @@ func (r *refresh) losses(p past, b *backfillPlan) []committed.StateLoss {
 	table := r.table()
 	switch {
 	case r.skips:
-		return []committed.StateLoss{p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestInto(table)))}
+		return []committed.StateLoss{p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestEventTime(table)))}
 	case r.own != nil && !plan.Windowed(table) && len(b.gapsOf(table)) > 0:
 		loss := p.last.NewLoss(r.sink, causeOf(b.gapsOf(table)), firstComplete(table, reachOf(b.gapsOf(table))))
 		loss.Accepted = true

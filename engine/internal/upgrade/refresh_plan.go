@@ -60,7 +60,7 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 			return nil, err
 		}
 		if c.verdict != "" {
-			s.outside = n
+			s.connector = n
 		}
 		if !s.Refused || c.differs() {
 			all = append(all, s)
@@ -104,7 +104,7 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 			c.discarded = c.discarded || !s.Refused && s.outbox == p.last.StableName(n)
 			continue
 		}
-		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.past.existed(c.table))
+		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.stableName == c.now.Table || s.stableName == c.was.Table && !p.past.existed(c.table))
 		c.rebuilt = c.rebuilt || slices.Contains(s.rebuilds, c.table)
 	}
 	c.lost = c.lost && !c.rebuilt
@@ -233,7 +233,7 @@ func planEarlierRows(ctx context.Context, p *planner, s *OperatorState, c *sinkC
 	if impossible != "" {
 		s.Reason += ", and they cannot be computed again, because " + impossible
 	} else if b.finder.contradictsReaders(c.table) && !p.rebuildRequested(c.table) && c.was.Rows != committed.Refreshing {
-		s.Reason += ", and its readers have had final windows that a replay would not give: " + p.past.doubt(c.table)
+		s.Reason += ", and its readers have had final windows that a replay would not give: " + p.past.staleReason(c.table)
 		flags, consents = "--rebuild-state "+c.table.Name, false
 		reads += ", and rebuild the readers too (if input for that is gone, the sink gets only the open windows)"
 	} else if len(gaps) > 0 && plan.Windowed(c.table) {

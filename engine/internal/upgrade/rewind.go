@@ -77,7 +77,7 @@ func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recou
 	unfinished := p.Recorded.Epoch.Rewinding != nil
 	r, err := p.planRewind(ctx, s, q)
 	if err == nil {
-		err = r.takeOver(ctx)
+		err = r.prepareEpoch(ctx)
 	}
 	if err == nil {
 		err = r.tryServices(ctx)
@@ -137,8 +137,8 @@ func (p *planner) checkNoRewind() error {
 		p.plan.Graph.Name, shell.Rewind(p.plan.Graph.Name, timeText(*to)))
 }
 
-// takeOver prepares the epoch that records the rewind.
-func (r *rewind) takeOver(ctx context.Context) error {
+// prepareEpoch prepares the epoch that records the rewind.
+func (r *rewind) prepareEpoch(ctx context.Context) error {
 	s := r.shard
 	s.Last.Dropped = slices.Concat(s.Last.Dropped, r.past.abandoned(), r.removed)
 	if err := s.CreateTopics(ctx); err != nil {
@@ -177,7 +177,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 	}
 	w := &Work{}
 	defer w.Close()
-	again, err := openBackfill(ctx, r.shard, w, r.plans, nil)
+	again, err := openBackfill(ctx, r.shard, w, r.backfillPlan, nil)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 			ex.LimitTables(r.tablesLimit)
 		}
 	})
-	if err := r.replays.checkRead(ctx, r.plans.graph, err); err != nil {
+	if err := r.replays.checkRead(ctx, r.backfillPlan.graph, err); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	failed, err := again.failedRows(ctx, r.shard, r.policy.AcceptGap)

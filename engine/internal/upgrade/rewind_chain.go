@@ -222,16 +222,16 @@ func (r *rewind) planChainInputs() {
 		switch table := r.plan.IsTableSource(n); {
 		case in.Table && !table:
 			cause := fmt.Sprintf("source %s reads the table in topic %s as a stream", n.Name, in.Topic)
-			r.needsConsent(newGap(cause, columnar.MaxTime), "it would take each row that is set back for a new one, and each deleted key for an error")
+			r.requireAcceptGap(newGap(cause, columnar.MaxTime), "it would take each row that is set back for a new one, and each deleted key for an error")
 		case table && r.plan.JoinsByTime(n) && (n.RecordTimes || n.EventTime == nil):
 			cause := fmt.Sprintf("source %s dates its table by the timestamps of records, and those that are written again get the present time", n.Name)
-			r.needsConsent(newGap(cause, columnar.MaxTime), "earlier rows would be joined with older versions")
+			r.requireAcceptGap(newGap(cause, columnar.MaxTime), "earlier rows would be joined with older versions")
 		case in.Table && r.plan.JoinsByTime(n):
 			cause := fmt.Sprintf("source %s is joined by time, and the table in topic %s is set back without the times of its changes", n.Name, in.Topic)
-			r.needsConsent(newGap(cause, columnar.MaxTime), "rows could be joined with an older version, or with none")
+			r.requireAcceptGap(newGap(cause, columnar.MaxTime), "rows could be joined with an older version, or with none")
 		case !table && len(in.Cowriters) > 0 && r.feedsWindows(n):
 			cause := fmt.Sprintf("topic %s of source %s is also written by %s", in.Topic, n.Name, strings.Join(in.Cowriters, ", "))
-			r.needsConsent(newGap(cause, columnar.MaxTime), "the rows that are written again follow newer ones, and can be late")
+			r.requireAcceptGap(newGap(cause, columnar.MaxTime), "the rows that are written again follow newer ones, and can be late")
 		}
 		for i, e := range r.effects {
 			if e.Kind == n.Kind.String() && e.Name == n.Name {

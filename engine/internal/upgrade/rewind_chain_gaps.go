@@ -18,16 +18,16 @@ func (r *rewind) cannotReread(g gap) {
 	r.chain.lacksInput = true
 	switch {
 	case len(r.link.Readers) > 0:
-		r.needsConsent(g, "the pipelines that read its results would lose those of the missing input")
+		r.requireAcceptGap(g, "the pipelines that read its results would lose those of the missing input")
 	case r.asked != columnar.MinTime:
-		r.needsConsent(g, "it would have to go back before that input")
+		r.requireAcceptGap(g, "it would have to go back before that input")
 	}
 }
 
 // checkChainInput looks for deleted records among those of a partition that the workers are to read again.
 func (r *rewind) checkChainInput(n *dsl.Node, read *replay, p partitionReplay) {
 	at, _ := r.positionAtPoint(p.tp).Offset()
-	i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.atStart })
+	i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.byRetention })
 	if i >= 0 && !r.plan.IsTableSource(n) && max(at, p.origin) < p.first() {
 		r.cannotReread(read.gaps[i])
 	}

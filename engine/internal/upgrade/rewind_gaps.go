@@ -17,12 +17,12 @@ import (
 // planGaps plans the backfill once all splits have their target positions. No state fits a rewind, so every gap
 // that reaches an operator as of the time needs consent.
 func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) {
-	if r.plans, err = newBackfillPlan(ctx, r.past, r.replays, r.backfillOf(r.operators, nil)); err != nil {
+	if r.backfillPlan, err = newBackfillPlan(ctx, r.past, r.replays, r.backfillOf(r.operators, nil)); err != nil {
 		return err
 	}
-	b := r.plans
+	b := r.backfillPlan
 	b.rewinds = true
-	b.open = func(n *dsl.Node) int64 {
+	b.firstAccepted = func(n *dsl.Node) int64 {
 		return b.acceptsAt(n, func(source *dsl.Node) int64 { return r.closedAtTarget(source, splits) })
 	}
 	for n, retired := range r.retired {
@@ -46,7 +46,7 @@ func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) 
 			if g.givenUp {
 				continue
 			}
-			c := r.needsConsent(g, "")
+			c := r.requireAcceptGap(g, "")
 			if spares {
 				c.sparing = append(c.sparing, n.Name)
 			} else {
@@ -63,9 +63,9 @@ func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) 
 // sparesAll reports whether the gaps of an operator reach only final windows, which its sinks have as this file
 // computes them. It then loses nothing.
 func (r *rewind) sparesAll(n *dsl.Node) bool {
-	s := r.plans.spared[n]
-	return s != nil && r.unchanged() && len(r.verdicts) == 0 && r.past.doubt(n) == "" &&
-		!slices.ContainsFunc(r.plans.gapsOf(n), func(g gap) bool { return g.harms(n, s.Open) })
+	s := r.backfillPlan.spared[n]
+	return s != nil && r.unchanged() && len(r.verdicts) == 0 && r.past.staleReason(n) == "" &&
+		!slices.ContainsFunc(r.backfillPlan.gapsOf(n), func(g gap) bool { return g.harms(n, s.Open) })
 }
 
 // rewindGap is a gap that needs consent, and what follows from it.
@@ -87,8 +87,8 @@ func (g *rewindGap) String() string {
 	return text
 }
 
-// needsConsent refuses a rewind for which the input is not as it was, unless the user accepts that.
-func (r *rewind) needsConsent(g gap, effect string) *rewindGap {
+// requireAcceptGap refuses a rewind for which the input is not as it was, unless the user accepts that.
+func (r *rewind) requireAcceptGap(g gap, effect string) *rewindGap {
 	i := slices.IndexFunc(r.gaps, func(named *rewindGap) bool { return named.cause == g.cause })
 	if i < 0 {
 		i, r.gaps = len(r.gaps), append(r.gaps, &rewindGap{gap: g, effect: effect})
@@ -175,7 +175,7 @@ func (e *RewindGapError) FindEarliest(asked time.Time, works func(time.Time) boo
 // recordGaps makes the epoch that ends the rewind record what the state lacks. It must not yet know what the
 // operators have emitted.
 func (r *rewind) recordGaps() {
-	r.plans.record(r.operators, true)
+	r.backfillPlan.record(r.operators, true)
 	r.last.LoseUnread(r.RecoveryScan)
 	r.last.KeepCompactions(r.compacted)
 	for _, p := range r.rewound {

@@ -54,19 +54,19 @@ type rewind struct {
 	chain   *chainRewind            // nil unless the planner has a link
 	outputs []committed.ChainRewind // see Link
 
-	operators []*dsl.Node // whose state is computed
-	rezoned   []*dsl.Node // those of them whose earlier windows leave UTC's grid
-	plans     *backfillPlan
-	removed   []string // the stable names of operators that the file no longer has
-	positions map[committed.SplitKey]*targetPosition
-	retired   map[*dsl.Node]gap                // by source, the files that no worker would open again
-	changed   map[*dsl.Node]bool               // the tables that cannot be read as they were
-	compacted map[string]committed.Compaction  // by partition
-	rewound   []rewoundPartition               // those that compaction can still take records from
-	refreshes []func()                         // each marks a sink in the next epoch
-	renewing  map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
-	restarted []*dsl.Node                      // the stale sinks whose verdicts end
-	repeating []*dsl.Node                      // the sinks whose topics keep results that are written again
+	operators    []*dsl.Node // whose state is computed
+	rezoned      []*dsl.Node // those of them whose earlier windows leave UTC's grid
+	backfillPlan *backfillPlan
+	removed      []string // the stable names of operators that the file no longer has
+	positions    map[committed.SplitKey]*targetPosition
+	retired      map[*dsl.Node]gap                // by source, the files that no worker would open again
+	changed      map[*dsl.Node]bool               // the tables that cannot be read as they were
+	compacted    map[string]committed.Compaction  // by partition
+	rewound      []rewoundPartition               // those that compaction can still take records from
+	refreshes    []func()                         // each marks a sink in the next epoch
+	renewing     map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
+	restarted    []*dsl.Node                      // the stale sinks whose verdicts end
+	repeating    []*dsl.Node                      // the sinks whose topics keep results that are written again
 
 	effects  []RewindEffect
 	refusals []string
@@ -183,7 +183,7 @@ func (r *rewind) describe() *RewindPlan {
 	return described
 }
 
-func (r *rewind) note(kind dsl.Kind, name, effect string) {
+func (r *rewind) addEffect(kind dsl.Kind, name, effect string) {
 	r.effects = append(r.effects, RewindEffect{Kind: kind.String(), Name: name, Effect: effect})
 }
 
@@ -209,7 +209,7 @@ func (r *rewind) planOperators() {
 		if plan.HasClockTimers(n) {
 			effect += "; " + timersRestart
 		}
-		r.note(dsl.Operator, n.Name, effect)
+		r.addEffect(dsl.Operator, n.Name, effect)
 	}
 	for _, n := range r.plan.Graph.Nodes {
 		if !callsService(n) {
@@ -223,13 +223,13 @@ func (r *rewind) planOperators() {
 		default:
 			effect += "; this command cannot try those rows, so check that it is up"
 		}
-		r.note(dsl.Operator, n.Name, effect+"; rows that it fails afterwards go by on_error, also if they once passed")
+		r.addEffect(dsl.Operator, n.Name, effect+"; rows that it fails afterwards go by on_error, also if they once passed")
 	}
 	had, has := r.Recorded.Epoch.Names.Owners(dsl.Operator), r.last.Names.Owners(dsl.Operator)
 	for _, as := range slices.Sorted(maps.Keys(had)) {
 		if has[as] == "" {
 			r.removed = append(r.removed, as)
-			r.note(dsl.Operator, had[as], "the file no longer has it, so its state is dropped")
+			r.addEffect(dsl.Operator, had[as], "the file no longer has it, so its state is dropped")
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (r *rewind) planSinkEffects(ctx context.Context) {
 		if backlog, waits := box.Backlog(); waits && !v.Broken {
 			effect += fmt.Sprintf("; %s for delivery before that", rowsWait(backlog.Rows))
 		}
-		r.note(dsl.Sink, n.Name, effect)
+		r.addEffect(dsl.Sink, n.Name, effect)
 	}
 }
 

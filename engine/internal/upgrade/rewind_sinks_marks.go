@@ -65,10 +65,10 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 		dating = sink.Dating
 	}
 	spared := r.sparedUntil(writers)
-	if holder := dating.Holder; holder != nil && (len(r.gaps) == 0 || plan.Windowed(holder) && r.plans.spared[holder] != nil) {
+	if holder := dating.Holder; holder != nil && (len(r.gaps) == 0 || plan.Windowed(holder) && r.backfillPlan.spared[holder] != nil) {
 		at, _ := r.last.EmittedBy(holder)
 		// Beside an endless source the end of a file closes windows, and the backfill does not record which.
-		m.Inexact = !r.plan.Graph.Bounded() && slices.ContainsFunc(upstream, func(n *dsl.Node) bool { return r.stays(n) && n.Source.Bounded })
+		m.Inexact = !r.plan.Graph.Bounded() && slices.ContainsFunc(upstream, func(n *dsl.Node) bool { return r.keepsPosition(n) && n.Source.Bounded })
 		if m.Inexact && at == columnar.MinTime {
 			at = r.to
 		}
@@ -78,7 +78,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 			m.From = &from
 			m.Inexact = m.Inexact || !exact
 		}
-		spareByStart(m, dating, r.plans.spared[holder], at)
+		spareByStart(m, dating, r.backfillPlan.spared[holder], at)
 		return true, nil
 	}
 	at, err := r.firstRepeated(ctx, upstream)
@@ -101,7 +101,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 func (r *rewind) sparedUntil(sinks []*dsl.Node) int64 {
 	until := columnar.MinTime
 	for n := range plan.Feeding(r.plan.Graph, sinks...) {
-		if s := r.plans.spared[n]; s != nil && n.ByWindow == nil && n.Op.Timing.FirstStart != nil && s.Complete != columnar.MaxTime {
+		if s := r.backfillPlan.spared[n]; s != nil && n.ByWindow == nil && n.Op.Timing.FirstStart != nil && s.Complete != columnar.MaxTime {
 			until = max(until, min(afterWindowsOf(n.Op.Timing, s.Complete-1), s.Open))
 		} else if s != nil {
 			until = max(until, s.Before())
@@ -127,17 +127,17 @@ func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 	for n := range plan.Feeding(r.plan.Graph, sinks...) {
 		switch {
 		case n == nil || n.Kind == dsl.Source && (r.plan.IsTableSource(n) || r.last.IsUnread(n) && r.positionsOf(n) == nil):
-		case r.plans.spared[n] != nil || len(r.last.FormerInputs(n)) > 0:
+		case r.backfillPlan.spared[n] != nil || len(r.last.FormerInputs(n)) > 0:
 			return false
-		case n.Kind == dsl.Source && (!r.hasAllInput(n) || r.stays(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })):
+		case n.Kind == dsl.Source && (!r.hasAllInput(n) || r.keepsPosition(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })):
 			return false
 		}
 	}
 	return true
 }
 
-// stays reports whether a node is a stream outside the log that keeps its position.
-func (r *rewind) stays(n *dsl.Node) bool {
+// keepsPosition reports whether a node is a stream outside the log that keeps its position.
+func (r *rewind) keepsPosition(n *dsl.Node) bool {
 	return n.Kind == dsl.Source && !r.plan.IsTableSource(n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
 }
 

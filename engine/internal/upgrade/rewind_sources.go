@@ -66,13 +66,13 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 	}
 	for _, s := range all {
 		for _, c := range r.positionsOf(s.node) {
-			if from, replayed := r.plans.starts[c.key()]; replayed {
+			if from, replayed := r.backfillPlan.starts[c.key()]; replayed {
 				at, _ := c.to.Offset()
 				c.from = committed.PositionOf(min(from, at))
 				s.effect.Replayed += max(0, at-from)
 			}
 		}
-		r.checkStamps(s.node)
+		r.checkArrivalTimes(s.node)
 		r.effects = append(r.effects, s.effect)
 	}
 	return nil
@@ -93,7 +93,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.total }); i >= 0 {
+	if i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.unreadable }); i >= 0 {
 		r.refusals = append(r.refusals, read.gaps[i].cause+"; to be able to rewind such input, let another pipeline copy it to a topic")
 		return nil
 	}
@@ -135,7 +135,7 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 		s.effect.Effect = "its table is read again from a new snapshot"
 	default:
 		r.changed[n] = true
-		r.needsConsent(newGap(fmt.Sprintf("source %s no longer has the table as it was, only a new snapshot", n.Name), columnar.MaxTime), "")
+		r.requireAcceptGap(newGap(fmt.Sprintf("source %s no longer has the table as it was, only a new snapshot", n.Name), columnar.MaxTime), "")
 	}
 }
 

@@ -89,7 +89,7 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 	case !r.plan.HasSnapshot(n):
 	case origin.Snapshot == nil:
 		at, r.changed[n] = p.end, true
-		r.needsConsent(newGap(fmt.Sprintf("the end of the snapshot of source %s was not recorded", n.Name), columnar.MaxTime), "rows would be joined with its table as it is now")
+		r.requireAcceptGap(newGap(fmt.Sprintf("the end of the snapshot of source %s was not recorded", n.Name), columnar.MaxTime), "rows would be joined with its table as it is now")
 	default:
 		at, c.snapshot = max(at, *origin.Snapshot), committed.PositionOf(min(*origin.Snapshot, p.end))
 	}
@@ -118,12 +118,12 @@ func (r *rewind) checkReread(n *dsl.Node, read *replay, p partitionReplay, timed
 	for _, g := range read.gaps {
 		switch {
 		case r.plan.IsTableSource(n):
-		case g.atStart: // deleted records may be of the time, unless an older one follows them
+		case g.byRetention: // deleted records may be of the time, unless an older one follows them
 			if r.chain == nil && r.to != columnar.MinTime && p.trimmed() && timed <= p.logStart {
-				r.needsConsent(g, "it has no record from before that time")
+				r.requireAcceptGap(g, "it has no record from before that time")
 			}
 		case g.atOrigin && timed <= p.logStart, !g.atOrigin && p.holes.End > timed:
-			r.needsConsent(g, "")
+			r.requireAcceptGap(g, "")
 		}
 	}
 }

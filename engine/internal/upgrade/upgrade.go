@@ -97,7 +97,7 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	}
 	p.advises = true
 	all, err := p.planAll(ctx)
-	if slices.ContainsFunc(all, func(s OperatorState) bool { return s.Refused }) && p.overtaken(ctx) {
+	if slices.ContainsFunc(all, func(s OperatorState) bool { return s.Refused }) && p.previewIsOutdated(ctx) {
 		return Plan(ctx, s, policy)
 	}
 	if err == nil {
@@ -118,7 +118,7 @@ func Refused(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]Operat
 	}
 	all, err := p.planAll(ctx)
 	refused := slices.DeleteFunc(all, func(s OperatorState) bool { return !s.Refused })
-	if len(refused) > 0 && p.overtaken(ctx) {
+	if len(refused) > 0 && p.previewIsOutdated(ctx) {
 		return Refused(ctx, s, policy)
 	}
 	return refused, err
@@ -141,7 +141,7 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	}
 	found, err := p.review(ctx, s.State.CheckpointsCover)
 	refused := errors.As(err, new(*StateLossError))
-	if refused && p.overtaken(ctx) {
+	if refused && p.previewIsOutdated(ctx) {
 		return Check(ctx, s, policy)
 	}
 	if refused && slices.ContainsFunc(p.plan.Graph.Nodes, p.isNewlyBroken) {
@@ -179,9 +179,9 @@ func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*
 	return p, err
 }
 
-// overtaken reports whether a worker has applied an edit since a preview read the last epoch. The preview may then
+// previewIsOutdated reports whether a worker has applied an edit since a preview read the last epoch. The preview may then
 // have judged the new version's changelog by the old version's epoch.
-func (p *planner) overtaken(ctx context.Context) bool {
+func (p *planner) previewIsOutdated(ctx context.Context) bool {
 	found, err := p.topics.RecoveryScan(ctx, Resumes(p.policy))
 	if err != nil {
 		return false
@@ -245,7 +245,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 			loss.Lost = append(loss.Lost, s)
 		}
 		if s.Fate == StateBroken {
-			loss.cause = &connectors.BrokenError{Node: s.Operator, Verdict: p.verdicts[s.outside]}
+			loss.cause = &connectors.BrokenError{Node: s.Operator, Verdict: p.verdicts[s.connector]}
 		}
 	}
 	if len(loss.Lost) == 0 {
@@ -264,7 +264,7 @@ func (p *planner) unchanged() bool {
 		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
-		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows) && !slices.ContainsFunc(p.plan.Graph.Nodes, p.clockWasAhead) && !p.past.hasMisfit()
+		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows) && !slices.ContainsFunc(p.plan.Graph.Nodes, p.clockWasAhead) && !p.past.hasUnfitPart()
 }
 
 func sameKeys(a, b map[string]string) bool {
@@ -368,11 +368,11 @@ func (p *planner) schedule(found []OperatorState) *Work {
 	p.last.Dropped = append(p.last.Dropped, p.past.abandoned()...)
 	for _, s := range found {
 		if s.dropped {
-			p.last.Dropped = append(p.last.Dropped, s.as)
+			p.last.Dropped = append(p.last.Dropped, s.stableName)
 		}
 		w.rebuilding, w.reloading = union(w.rebuilding, s.rebuilds), union(w.reloading, s.reloads)
-		if s.Source && s.outside != nil && s.Fate != StateDoubtful {
-			w.renewing[s.outside] = p.verdicts[s.outside]
+		if s.Source && s.connector != nil && s.Fate != StateDoubtful {
+			w.renewing[s.connector] = p.verdicts[s.connector]
 		}
 		if s.converted {
 			w.conversions = append(w.conversions, s.conversion)
@@ -408,12 +408,12 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 		if p.namesCopy(name) {
 			continue
 		}
-		named := func(n *dsl.Node) bool { return n != nil && (names([]string{name}, n.Name) || n.PartOf == name) }
+		named := func(n *dsl.Node) bool { return n != nil && (policyNames([]string{name}, n.Name) || n.PartOf == name) }
 		used := slices.ContainsFunc(found, func(s OperatorState) bool {
 			if s.refresh != nil {
 				return named(s.refresh.sink) || named(s.refresh.table())
 			}
-			return s.dropped && p.past.queryOf(s.Operator) == name || named(s.outside) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
+			return s.dropped && p.past.queryOf(s.Operator) == name || named(s.connector) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
 		})
 		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
 			return named(n) && (n.Kind == dsl.Source && renewedSources(p.past, p.policy, n) != nil || p.changesIntegers(n))
