@@ -1,4 +1,5 @@
-// Package copies links each source of many tables with its sinks; see package dbcopy.
+// Package copies connects each source of many tables, which copies a database, with the sinks that write those tables.
+// The source and its sinks share a dbcopy.Copy, which each reaches through a dbcopy.Link in its environment.
 package copies
 
 import (
@@ -11,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
-// Set holds the links of one worker. It is immutable, and nil is empty.
+// Set holds the links of one worker. It is immutable, and a nil Set is empty for Extend.
 type Set struct {
 	graph *dsl.Graph
 	links []link
@@ -22,7 +23,7 @@ type link struct {
 	*dbcopy.Link
 }
 
-// New returns the links of a graph. rebuild has the values of --rebuild-state, and all is set if one stands for every node.
+// New returns the links of a graph. rebuild has the values of --rebuild-state, and all is set if they include "all".
 func New(g *dsl.Graph, rebuild []string, all bool, env func(*dsl.Node) connectors.Env) *Set {
 	s, shared := &Set{graph: g}, map[*dsl.Node]*dbcopy.Copy{}
 	for _, n := range g.Nodes {
@@ -37,7 +38,7 @@ func New(g *dsl.Graph, rebuild []string, all bool, env func(*dsl.Node) connector
 		if n.Kind == dsl.Sink {
 			l.Sinks = append(l.Sinks, l)
 			l.OnlySQL = l.OnlySQL && dbcopy.WritesSQL(n.Sink)
-			l.TakesOver = slices.Contains(rebuild, n.Name) // it overwrites foreign rows, so it must be named
+			l.TakesOver = slices.Contains(rebuild, n.Name) // this overwrites other writers' rows, so "all" does not suffice
 		} else {
 			l.Source = l
 		}
@@ -46,7 +47,7 @@ func New(g *dsl.Graph, rebuild []string, all bool, env func(*dsl.Node) connector
 	return s
 }
 
-// SourceOf returns the source of many tables that a node is or copies, or nil.
+// SourceOf returns n if it is a source of many tables, n's source if n is a sink of such a source, and otherwise nil.
 func SourceOf(n *dsl.Node) *dsl.Node {
 	if n.Kind == dsl.Sink && n.Schema == dbcopy.Schema {
 		n = n.Inputs[0][0].From
@@ -57,7 +58,8 @@ func SourceOf(n *dsl.Node) *dsl.Node {
 	return n
 }
 
-// Rebuilt returns a source's dbcopy.Copy.Rebuild. Its other arguments are those of New.
+// Rebuilt returns the tables of a source that --rebuild-state names, as for dbcopy.Copy.Rebuild: "" stands for all
+// tables. The arguments rebuild and all are as for New.
 func Rebuilt(source *dsl.Node, rebuild []string, all bool) (tables []string) {
 	for _, name := range rebuild {
 		if table, ok := strings.CutPrefix(name, source.Name+"."); ok && table != "" {
@@ -83,7 +85,8 @@ func (s *Set) Extend(n *dsl.Node, env connectors.Env) connectors.Env {
 	return env
 }
 
-// Compare enters the SQL sinks into the dbcopy.Comparison among the services, if there is one. No connector may be open yet.
+// Compare adds the SQL sinks to the dbcopy.Comparison among the environment's services, if there is such a service.
+// Call it before any connector is opened.
 func (s *Set) Compare() {
 	for _, l := range s.links {
 		if c, ok := connectors.Service[*dbcopy.Comparison](l.OriginEnv); ok && l.node.Kind == dsl.Sink && dbcopy.WritesSQL(l.node.Sink) {

@@ -19,7 +19,7 @@ type Builder struct {
 	schema      *columnar.Schema
 	emit        func(*columnar.Batch) error
 	cols        []*columnar.Buffer
-	key, others []*columnar.Buffer // of cols
+	key, others []*columnar.Buffer // the key columns of cols, and the other columns
 	arrays      []arrow.Array
 	retractions []bool
 }

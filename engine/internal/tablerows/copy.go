@@ -13,8 +13,8 @@ import (
 // It counts rows instead of replacing them by key, so the order of the changes does not matter.
 type Copy struct {
 	schema  *columnar.Schema
-	open    map[string]int64 // inserts less retractions of the open epoch
-	net     *statestore.Bag  // those of all epochs before it
+	open    map[string]int64 // by encoded row: inserts minus retractions in the open epoch
+	net     *statestore.Bag  // the same counts for all committed epochs
 	encoder Encoder
 }
 

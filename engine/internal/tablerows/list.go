@@ -12,7 +12,7 @@ import (
 )
 
 // List holds any number of rows in the order in which they were added, and is then read as a source. Rows keep their
-// event times and positions, if the first has them.
+// event times and positions, if the first batch has them.
 type List struct {
 	schema  *columnar.Schema
 	rows    *statestore.Bag // a row's number (8), its metadata, its values
@@ -20,7 +20,7 @@ type List struct {
 	isTable bool
 
 	hasEventTimes, hasPositions bool
-	origins                     []columnar.Origin // a row holds its index
+	origins                     []columnar.Origin // each stored row has an index into origins
 
 	encoder Encoder
 	entry   []byte
@@ -69,7 +69,8 @@ func offsetAt(p *columnar.Positions, row int32) int64 {
 	return p.Offset[row]
 }
 
-// indexOf returns the index of an origin. There are as few as splits.
+// indexOf returns the index of an origin in l.origins, and adds the origin if it is new. A linear search suffices,
+// since there are no more origins than splits.
 func (l *List) indexOf(o columnar.Origin) int64 {
 	for i, known := range l.origins {
 		if known == o {

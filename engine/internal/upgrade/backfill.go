@@ -20,17 +20,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// backfill reruns part of a pipeline up to that pipeline's committed positions.
+// backfill runs part of a pipeline again in a temporary shard, up to the pipeline's committed positions.
 type backfill struct {
 	shard      *shard.Shard
 	graph      *backfillGraph
 	splits     shard.Splits
-	ends       map[committed.SplitKey]committed.SplitState // of the splits
-	releasable map[committed.SplitKey]bool                 // splits that no operator was waiting for
-	last       *committed.Epoch                            // of the pipeline
+	ends       map[committed.SplitKey]committed.SplitState // where each split ends
+	releasable map[committed.SplitKey]bool                 // splits that may send MaxTime, since no operator was waiting for them
+	last       *committed.Epoch                            // the pipeline's last epoch
 	starts     map[committed.SplitKey]int64                // see backfillPlan
 }
 
+// openBackfill prepares a planned backfill: it copies the rows that come from state, and decides where each split ends.
+// The backfill also collects the tables for the refreshes in collecting. The caller must discard its state.
 func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfillPlan, collecting []*refresh) (*backfill, error) {
 	graph := planned.graph
 	scans, err := w.listState(ctx, s, graph)
@@ -60,7 +62,7 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 			b.shard.Sources[f.Head] = rows
 			b.splits[f.Head], err = rows.Splits(ctx)
 			end := committed.SplitState{Watermark: columnar.MinTime}
-			if table := graph.originals[f.Head]; table != nil { // rows that wait for it must keep waiting, and others must not
+			if table := graph.originals[f.Head]; table != nil { // keep the table's watermark, so that the same rows wait for the table
 				end.Watermark = s.Last.SourceWatermark(table, splits[table])
 			}
 			for _, split := range b.splits[f.Head] {
@@ -73,13 +75,13 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
 		}
 	}
-	if err := b.shard.State.LoadCheckpoints(nil); err != nil { // there are none
+	if err := b.shard.State.LoadCheckpoints(nil); err != nil { // a backfill has no checkpoints
 		return nil, errors.Join(err, b.shard.State.Discard())
 	}
 	return b, nil
 }
 
-// listState returns the rows of each source that stands for state.
+// listState copies rows from operator state into a list for each source that the graph has added.
 func (w *Work) listState(ctx context.Context, s *shard.Shard, graph *backfillGraph) (map[*dsl.Node]*tablerows.List, error) {
 	lists, loaded := map[*dsl.Node]*tablerows.List{}, false
 	for source, rows := range graph.added {
@@ -112,8 +114,8 @@ func (w *Work) newList(s *shard.Shard, source *dsl.Node) *tablerows.List {
 	return tablerows.NewList(source.Schema, source.Table != nil, bag)
 }
 
-// backfillSinks returns the nodes of a backfill and its sinks. The pipeline's own discard their rows.
-// Further ones collect the tables that a refresh needs and cannot scan.
+// backfillSinks returns the nodes of a backfill and its sinks. The pipeline's own sinks are replaced by sinks that
+// discard their rows. Added sinks collect the tables that a refresh needs and cannot scan.
 func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph, collecting []*refresh) ([]*dsl.Node, dataflow.Sinks) {
 	nodes, sinks := slices.Clone(graph.nodes), dataflow.Sinks{}
 	for i, n := range nodes {
@@ -165,8 +167,8 @@ func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, sou
 	return nil
 }
 
-// withRetired returns the listed splits of a source, followed by those that were read and are
-// no longer listed, such as files that were renamed or deleted.
+// withRetired returns the listed splits of a source, followed by the retired splits: splits that were read and are no
+// longer listed, such as files that were renamed or deleted.
 func withRetired(n *dsl.Node, src connectors.Source, listed []connectors.Split, committed map[string][]byte) []connectors.Split {
 	if _, ok := src.(connectors.Resumer); !ok || n.Source.Whole {
 		return listed
@@ -211,9 +213,9 @@ func (b *backfill) bound(ex *dataflow.Execution) {
 	})
 }
 
-// flushWatermark returns a watermark that closes all results already emitted, or MinTime if
-// those are unknown. It exceeds the pipeline's watermark if lateness was increased, or a new file has
-// only older rows. An operator behind others gets no further than they do.
+// flushWatermark returns a watermark that closes all results which the pipeline has already emitted, or MinTime if that
+// is unknown. It exceeds the pipeline's watermark if lateness was increased, or if a new file has only older rows. An
+// operator's watermark still cannot pass the watermarks of the operators upstream.
 func (b *backfill) flushWatermark() int64 {
 	to := columnar.MinTime
 	for _, f := range b.shard.Plan.Stages {
@@ -243,7 +245,7 @@ func (s *backfillSource) Splits(context.Context) ([]connectors.Split, error) { r
 // Open implements connectors.Source.
 func (s *backfillSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
 	key := committed.SplitKey{Source: s.node, Split: split.ID}
-	if start, planned := s.starts[key]; planned && pos == nil { // the reader then fails if retention has passed it
+	if start, planned := s.starts[key]; planned && pos == nil { // the reader fails if retention has deleted this offset
 		pos = committed.PositionOf(start)
 	}
 	return s.Replay(ctx, split, pos, s.ends[key].Position)

@@ -17,14 +17,16 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// failedRows is the rows that have failed at one node in a backfill, and are therefore missing from its state.
+// failedRows describes the rows that have failed at one node in a backfill, and are therefore missing from the new
+// state.
 //
-// A backfill writes no error rows: most have failed before, and a second letter would be redriven a second time. But
-// a service can fail rows that it has once answered, and replacing the state would then lose them for a cause
-// that passes. So the backfill is refused if something outside seems to be at fault, and otherwise names its failures.
+// A backfill writes no error rows: most of these rows have failed before, and a second dead letter would be reprocessed
+// a second time. But a service can fail rows that it once answered, and replacing the state would then lose those rows
+// to a temporary fault. So the backfill is refused if something outside the pipeline seems to be at fault. Otherwise it
+// reports its failed rows.
 type failedRows struct {
 	*redrive.Tally
-	node *dsl.Node // of the pipeline
+	node *dsl.Node // the pipeline's node, not the backfill's copy
 	all  bool      // no row has passed the node
 	// lettered is how many of the rows have a dead letter. It is known only if compared is set.
 	lettered int64
@@ -56,7 +58,7 @@ func (b *backfill) failedRows(ctx context.Context, s *shard.Shard, acceptGap boo
 		"\ncheck the service or registry, and the file's variables in this environment, and try again; to do without these rows, add --accept-gap"))
 }
 
-// compareLetters counts the rows that have dead letters, at the nodes that write any.
+// compareLetters counts how many of the failed rows already have a dead letter, at each node that writes dead letters.
 func compareLetters(ctx context.Context, s *shard.Shard, found []*failedRows) error {
 	type count struct {
 		at    map[redrive.Place]int64
@@ -82,7 +84,7 @@ func compareLetters(ctx context.Context, s *shard.Shard, found []*failedRows) er
 			}
 		}
 	})
-	if errors.Is(err, client.ErrNotAuthorized) { // a worker needs no right to read them
+	if errors.Is(err, client.ErrNotAuthorized) { // a worker need not be authorized to read dead letters
 		return nil
 	}
 	for f, c := range counts {
@@ -128,7 +130,7 @@ func rowsFailed(n int64) string {
 	return fmt.Sprintf("%d rows have failed", n)
 }
 
-// reportFailedRows names the rows that the state lacks, once that is committed.
+// reportFailedRows reports the failed rows that the new state lacks. Call it after that state is committed.
 func reportFailedRows(s *shard.Shard, found []*failedRows) {
 	for _, f := range found {
 		if f.lettered > 0 {

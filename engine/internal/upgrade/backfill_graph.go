@@ -17,33 +17,34 @@ import (
 
 // backfillGraph is the graph that computes the state of some operators again.
 //
-// It is made in two passes. The first goes upstream from those operators, and asks backfill_inputs.go where each input's
-// rows come from, until it has only state and sources left. The second goes downstream, and builds the nodes. A
-// node whose inputs are those of the pipeline is the pipeline's own; any other is a copy. Rows from state come out of
-// added sources.
+// It is built in two passes. The first pass (decide) goes upstream from those operators, and asks backfill_inputs.go
+// where each input's rows come from, until only state and sources are left. The second pass (build) goes downstream,
+// and creates the nodes. The graph shares a node with the pipeline if the node's inputs are the same, and otherwise has
+// a copy. Rows from state come out of added sources.
 type backfillGraph struct {
 	nodes     []*dsl.Node
-	operators []*dsl.Node          // of the pipeline, whose state is computed
-	lacking   map[*dsl.Node]string // by such an operator: in what its rows differ from those of a complete replay
+	operators []*dsl.Node          // the pipeline's operators whose state is computed
+	lacking   map[*dsl.Node]string // by computed operator: how its input differs from a complete replay
 
 	inputs
 	listed []*dsl.Node             // kept tables whose rows a refresh needs
 	read   map[dsl.Edge]bool       // the ports of the pipeline's nodes that the backfill reads
 	feeds  map[*dsl.Node][]feed    // by input, for each node of the pipeline that runs
-	copies map[*dsl.Node]*dsl.Node // by the pipeline's node; private copies are only in originals
+	copies map[*dsl.Node]*dsl.Node // by the pipeline's node; the copies of copyPath are only in originals
 	// originals holds the pipeline's node for each copy, and for each added source that stands for a source's table.
 	originals map[*dsl.Node]*dsl.Node
-	added     map[*dsl.Node]*stateRows // the rows of each added source; nil for none
-	tables    map[*dsl.Node][]dsl.Edge // the rows of each listed table
+	added     map[*dsl.Node]*stateRows // the rows of each added source; nil if it emits none
+	tables    map[*dsl.Node][]dsl.Edge // the edges that carry the rows of each listed table
 }
 
-// backfillOf returns the graph that rebuilds some operators, and reloads others: their streams are empty. It also
-// has the rows of the listed tables, whose state stays.
+// backfillOf returns the graph that rebuilds some operators and reloads others. A reloaded operator gets its tables
+// again, but no rows of its streams. The graph also yields the rows of the listed tables, whose state is kept.
 func (p *planner) backfillOf(rebuilt, reloaded []*dsl.Node, listed ...*dsl.Node) *backfillGraph {
 	return newBackfillGraph(inputs{plan: p.plan, oldState: p.oldState(), rebuilt: rebuilt, reloaded: reloaded}, listed)
 }
 
-// oldState returns the state that a backfill can list. A rewind has none, since it does not scan the changelog.
+// oldState returns the stored state from which a backfill can take rows. For a rewind there is no such state, since its
+// planner does not scan the changelog.
 func (p *planner) oldState() oldState {
 	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, p.lacks}
 	for _, f := range p.plan.Stages {
@@ -61,15 +62,15 @@ func (p *planner) oldState() oldState {
 	return old
 }
 
-// avoidingReplayOf returns the graph that replays as little of some sources as it can, because they have gaps. Operators then
-// keep rows that they have stored, although a replay would give others; see lacking.
+// avoidingReplayOf returns a graph that replays as little as it can of the given sources, because they have gaps.
+// Operators then keep the rows that they have stored, although a complete replay would give other rows; see lacking.
 func (g *backfillGraph) avoidingReplayOf(sources ...*dsl.Node) *backfillGraph {
 	in := g.inputs
 	in.sourcesWithGaps, in.snapshots = slices.Concat(in.sourcesWithGaps, sources), nil
 	return newBackfillGraph(in, g.listed)
 }
 
-// withOpenOnly returns the graph in which some more operators get only their open windows.
+// withOpenOnly returns a graph in which the given operators, too, get only the open windows of their tables.
 func (g *backfillGraph) withOpenOnly(operators []*dsl.Node) *backfillGraph {
 	in := g.inputs
 	in.openOnly, in.snapshots = union(in.openOnly, operators), nil
@@ -90,7 +91,8 @@ func newBackfillGraph(in inputs, listed []*dsl.Node) *backfillGraph {
 	return g
 }
 
-// decide sets g.feeds and g.read. It reports whether it has found something that concerns nodes which it had passed.
+// decide sets g.feeds and g.read. It reports whether it must run again, because it has found something that affects
+// nodes which it had already visited.
 func (g *backfillGraph) decide() (again bool) {
 	allErrors := g.read[dsl.Edge{}]
 	g.feeds, g.read = map[*dsl.Node][]feed{}, map[dsl.Edge]bool{{}: allErrors}
@@ -117,7 +119,7 @@ func (g *backfillGraph) decide() (again bool) {
 	return again || g.read[dsl.Edge{}] != allErrors
 }
 
-// need notes which of some edges need their nodes to run.
+// need records in g.read the edges whose upstream nodes must run, because a scan of a table cannot supply their rows.
 func (g *backfillGraph) need(edges ...dsl.Edge) {
 	for _, e := range edges {
 		if e.From == nil {
@@ -127,7 +129,8 @@ func (g *backfillGraph) need(edges ...dsl.Edge) {
 	}
 }
 
-// isRead reports whether the backfill needs rows of a node. The errors of all nodes can come from any.
+// isRead reports whether the backfill needs rows of a node. If it reads the failed rows of all nodes, for which the
+// zero Edge stands, it needs every node.
 func (g *backfillGraph) isRead(n *dsl.Node) bool {
 	return slices.ContainsFunc(plan.Outputs(n), func(e dsl.Edge) bool { return g.read[e] || g.read[dsl.Edge{}] })
 }
@@ -188,7 +191,7 @@ func (g *backfillGraph) connect(n *dsl.Node, input int, f feed) []dsl.Edge {
 	return []dsl.Edge{{From: g.addSource(name, edges[0], f.rows)}}
 }
 
-// edgesFor returns the edges that have the rows of some of the pipeline's.
+// edgesFor returns the edges of the backfill that carry the rows of the given edges of the pipeline.
 func (g *backfillGraph) edgesFor(of ...dsl.Edge) (edges []dsl.Edge) {
 	for _, e := range of {
 		supply := g.supplyOf(e)
@@ -202,7 +205,7 @@ func (g *backfillGraph) edgesFor(of ...dsl.Edge) (edges []dsl.Edge) {
 	return edges
 }
 
-// copyPath adds a private copy of a path that begins at another node, and returns its end.
+// copyPath adds a private copy of a table's path, with from in place of the path's origin, and returns the last edge.
 func (g *backfillGraph) copyPath(path plan.TablePath, from *dsl.Node) dsl.Edge {
 	e := dsl.Edge{From: from}
 	for _, next := range path.Edges[1:] {
@@ -230,7 +233,7 @@ func withoutRoute(p dsl.Policy) dsl.Policy {
 	return p
 }
 
-// silenced returns the plan of a table of windows that emits only the final ones.
+// silenced returns a copy of the plan of a table of windows, changed to emit only final windows.
 func silenced(op *operators.Plan) *operators.Plan {
 	c := *op
 	c.New = func() (operators.Operator, error) {
@@ -243,7 +246,7 @@ func silenced(op *operators.Plan) *operators.Plan {
 	return &c
 }
 
-// addScan returns the source that emits the rows of a table's state. It adds that if need be.
+// addScan returns the source that emits the rows in a table's state, and adds that source if the graph lacks it.
 func (g *backfillGraph) addScan(table *dsl.Node) *dsl.Node {
 	for source, rows := range g.added {
 		if rows != nil && rows.StoredRows == nil && rows.owner == table && source.Table != nil {
@@ -262,7 +265,8 @@ func (g *backfillGraph) addSource(name string, e dsl.Edge, rows *stateRows) *dsl
 	return source
 }
 
-// addChanges adds a source in place of the changes of another. Its rows are older than any change that is still to come.
+// addChanges adds a source that emits stored rows in place of the changes of the pipeline's source of. These rows are
+// older than any change that is still to come.
 func (g *backfillGraph) addChanges(name string, of *dsl.Node, rows *stateRows) *dsl.Node {
 	source := g.addRows(name, rows.schema, rows)
 	g.originals[source] = of
@@ -275,7 +279,7 @@ func (g *backfillGraph) addRows(name string, schema *columnar.Schema, rows *stat
 	return source
 }
 
-// node returns the node that stands for one of the pipeline.
+// node returns the backfill's node for a node of the pipeline.
 func (g *backfillGraph) node(n *dsl.Node) *dsl.Node { return cmp.Or(g.copies[n], n) }
 
 // nodesOf returns the node of each operator. The result is never nil, which would stand for all operators.
@@ -309,7 +313,8 @@ func (g *backfillGraph) replaysFinals(n *dsl.Node) bool {
 	return g.read[main] && g.supplyOf(main) == fromWindows
 }
 
-// keepsOnlyWinners reports whether an operator gets the rows that have won under its old settings, for want of the others.
+// keepsOnlyWinners reports whether an operator gets only the rows that it had selected under its old settings, because
+// the rows that it had rejected cannot be replayed.
 func (g *backfillGraph) keepsOnlyWinners(n *dsl.Node) bool {
 	return slices.ContainsFunc(g.feeds[n], func(f feed) bool {
 		return f.supply == fromOwnState && f.rows.Kind == operator.WinningRows && f.rows.missing == nil
@@ -326,8 +331,8 @@ func (g *backfillGraph) replaysStream(n *dsl.Node) bool {
 	return false
 }
 
-// waitingLookups returns the lookups that must join no row. Their rows have had no results yet, and a backfill
-// would discard them.
+// waitingLookups returns the lookups that must not join any row during the backfill. The rows that wait in them have
+// had no results yet, and the backfill would discard those results.
 func (g *backfillGraph) waitingLookups() (lookups []*dsl.Node) {
 	for n := range g.feeds {
 		if plan.Keyed(n) && n.Op.Lookup && (!g.isRead(n) || g.awaitsEndFlush(n)) {
@@ -337,7 +342,7 @@ func (g *backfillGraph) waitingLookups() (lookups []*dsl.Node) {
 	return lookups
 }
 
-// rowsOf returns the edges that have the rows of a table which is computed or listed, from one of its ports.
+// rowsOf returns the edges of the backfill that carry the rows of e, a port of a table that is computed or listed.
 func (g *backfillGraph) rowsOf(e dsl.Edge) []dsl.Edge {
 	if edges := g.tables[e.From]; edges != nil && e.Port == plan.MainPort {
 		return edges

@@ -11,14 +11,14 @@ import (
 )
 
 // A backfill replays only what no state has. A reader of a table must end up with exactly the rows that the table will
-// retract, and a replay need not give those: input gets deleted, and the way to the table edited.
+// retract, and a replay need not give those rows: input gets deleted, and the operators before the table get edited.
 //
 //	the input                          its rows come from
 //	a table                            a scan of its state
 //	a source's table, in a join        a scan of its state, or of a join that alone stores it; a join by time
 //	                                   replays the versions, if the source has them
-//	a table of windows                 the open ones: a scan of its state; the final ones: as for a stream
-//	a stream that the operator stores  its own state, if the way has not changed
+//	a table of windows                 open windows: a scan of its state; final windows: as for a stream
+//	a stream that the operator stores  its own state, if the operators upstream have not changed
 //	the stream of a lookup             the rows that wait, unless the backfill needs the results
 //	any other stream                   a replay
 //
@@ -32,18 +32,18 @@ const (
 	fromUpstream supply = iota // the node upstream runs too
 	fromTable                  // a scan of the table
 	fromWindows                // a scan of the open windows; their operator runs, and emits only final ones
-	fromNowhere                // there are none
+	fromNowhere                // the input gets no rows
 	fromOpen                   // a scan of each table, and so no final windows
 	fromHolder                 // a source's table, as another operator stores it
 	fromOwnState               // what the operator has stored of this input
-	fromOwnFinal               // likewise the final windows, and a scan of the open ones
+	fromOwnFinal               // the final windows that the operator has stored, and a scan of the open windows
 )
 
-// feed is the decision for one input.
+// feed says where one input of an operator gets its rows in a backfill.
 type feed struct {
 	supply
-	rows *stateRows // with the last three
-	lack string     // in what they differ from the rows of a complete replay, if they do
+	rows *stateRows // set for fromHolder, fromOwnState and fromOwnFinal
+	lack string     // how the rows differ from a complete replay; "" if they do not
 }
 
 // inputs decides what feeds each input in a backfill.
@@ -53,9 +53,11 @@ type inputs struct {
 	rebuilt, reloaded []*dsl.Node
 	// refilled is the one rebuilt operator of a refill, or nil.
 	refilled *dsl.Node
-	// sourcesWithGaps are the sources whose replay is so incomplete that rows from state are better, even if they are not exact.
+	// sourcesWithGaps are the sources whose replay is so incomplete that rows from state are better, even if those rows
+	// are not exact.
 	sourcesWithGaps []*dsl.Node
-	// snapshots are the sources whose table is read again. That moves their position, so no state of it counts.
+	// snapshots are the sources whose table is read again from a new snapshot. That moves the source's position, so
+	// stored rows of the table cannot be used.
 	snapshots []*dsl.Node
 	// openOnly are the operators that get only the open windows of the tables that are kept; see gaps_forgotten_results.go.
 	openOnly []*dsl.Node
@@ -65,7 +67,7 @@ type inputs struct {
 type oldState struct {
 	last     *committed.Epoch
 	recorded *committed.Record
-	layouts  map[*dsl.Node]statestore.StateLayout // of the operators whose state is there
+	layouts  map[*dsl.Node]statestore.StateLayout // for each operator whose stored state can be read
 	doubted  map[*dsl.Node]bool                   // operators that may lack rows, and sources whose tables may
 	lacks    map[*dsl.Node]*heldLack
 }
@@ -74,7 +76,7 @@ func (in *inputs) computes(n *dsl.Node) bool {
 	return slices.Contains(in.rebuilt, n) || slices.Contains(in.reloaded, n)
 }
 
-// feedOf decides an input of an operator. read is set if the backfill needs the operator's results.
+// feedOf decides where an input of an operator gets its rows. read is set if the backfill needs the operator's results.
 func (in *inputs) feedOf(n *dsl.Node, input int, read bool) feed {
 	edge := n.Inputs[input][0]
 	switch {
@@ -94,7 +96,7 @@ func (in *inputs) feedOf(n *dsl.Node, input int, read bool) feed {
 	return in.stream(n, input, read)
 }
 
-// supplyOf decides an edge of an input that is fed from upstream.
+// supplyOf decides where an edge gets its rows, if its input is fed from upstream.
 func (in *inputs) supplyOf(e dsl.Edge) supply {
 	switch table := e.From; {
 	case !plan.IsTable(e) || !plan.Keyed(table) || e.Port != plan.MainPort || in.computes(table):
@@ -113,7 +115,7 @@ func (in *inputs) existed(n *dsl.Node) bool {
 	return in.recorded.Names.Owners(dsl.Operator)[in.last.StableName(n)] != ""
 }
 
-// sourceTable decides an input that gets the raw changes of a source.
+// sourceTable decides the feed of an input that gets the raw changes of a table source.
 func (in *inputs) sourceTable(n *dsl.Node, input int) feed {
 	source := plan.ChangesAt(n, input)
 	byTime := n.Op.Changes != nil && !n.Op.Lookup
@@ -157,7 +159,8 @@ func (in *inputs) holdsAll(rows *stateRows, source *dsl.Node) bool {
 	return !replaced && rows.Schema.Equal(rows.schema) && in.last.SameFormat(join, source, in.recorded)
 }
 
-// finalWindows decides an input that gets a table. Only a reader can have the final windows of a table that is kept.
+// finalWindows decides the feed of an input that gets a table. A table of windows that is kept no longer has its final
+// windows, so they come from the reading operator's own state, or else from a replay.
 func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 	paths := plan.PathsTo(n.Inputs[input]...)
 	forgets := func(path plan.TablePath) bool { return in.supplyOf(path.Edges[0]) == fromWindows }
@@ -181,14 +184,14 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 	if len(paths) == 1 && own.keepFinal(paths[0], in.last) {
 		return in.ownIf(exact, own, tables...).as(fromOwnFinal)
 	}
-	if exact { // the open windows are among its rows, as they are now
+	if exact { // the operator's stored rows also include the present open windows
 		return feed{supply: fromOwnState, rows: own}
 	}
 	return feed{}
 }
 
-// openWindows decides an input of an operator that gets only its open windows. If it has several tables, some of
-// those can be final in one of them, and are then only in its own rows.
+// openWindows decides the feed of an operator that gets only its open windows. If the operator reads several tables, a
+// window that is open for the operator can be final in one table. Only the operator's state then has those rows.
 func (in *inputs) openWindows(n *dsl.Node, own *stateRows, usable bool, paths []plan.TablePath) feed {
 	switch {
 	case !usable || len(plan.Origins(n)) == 1:
@@ -200,7 +203,8 @@ func (in *inputs) openWindows(n *dsl.Node, own *stateRows, usable bool, paths []
 	return feed{supply: fromOpen}
 }
 
-// dropRedefined makes rows go without the columns that their tables now compute in another way. It reports whether they can.
+// dropRedefined replaces with null the stored columns that the tables upstream now compute in another way. It reports
+// false if the rows are unusable: such a column does not allow null, or the path from the table uses it.
 func (in *inputs) dropRedefined(rows *stateRows, paths []plan.TablePath) bool {
 	return !slices.ContainsFunc(paths, func(path plan.TablePath) bool {
 		return in.last.Redefined(path.Origin, in.recorded, path.Uses(nil)...) ||
@@ -208,7 +212,7 @@ func (in *inputs) dropRedefined(rows *stateRows, paths []plan.TablePath) bool {
 	})
 }
 
-// stream decides an input that gets a stream.
+// stream decides the feed of an input that gets a stream.
 func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 	own, lack := in.stored(n, input, operator.StreamRows, operator.WinningRows, operator.WaitingRows), in.lacks[n]
 	if n.Op.Lookup && !read && !in.awaitsEndFlush(n) {
@@ -225,10 +229,10 @@ func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 	same := in.last.SameStream(n, input) && !in.doubted[n] && !slices.Contains(from, nil) &&
 		!slices.ContainsFunc(in.rebuilt, func(m *dsl.Node) bool { return upstream[m] })
 	switch own.Kind {
-	case operator.WinningRows: // they alone could not show what a rebuild is asked for, whatever that is
+	case operator.WinningRows: // the selected rows alone cannot reflect the edit for which a rebuild is requested
 		return in.ownIf(false, own, from...)
 	case operator.WaitingRows:
-		if read || lack != nil && !lack.nullsFit || !same && !n.Op.Lookup { // after an edit they may have no event times
+		if read || lack != nil && !lack.nullsFit || !same && !n.Op.Lookup { // after an edit, the waiting rows may have no event times
 			return feed{}
 		}
 		same = same && lack == nil
@@ -236,8 +240,8 @@ func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 	return in.ownIf(same && own.missing == nil, own, from...)
 }
 
-// waitingRows decides the stream of a lookup whose results are not needed. Only the rows that wait have had no
-// results yet, and a replay cannot tell them from the others.
+// waitingRows decides the feed for the stream of a lookup whose results are not needed. Only the rows that wait in the
+// lookup have had no results yet, and a replay cannot tell them from the other rows.
 func waitingRows(own *stateRows, lack *heldLack) feed {
 	switch {
 	case own == nil:
@@ -250,7 +254,8 @@ func waitingRows(own *stateRows, lack *heldLack) feed {
 	return feed{supply: fromNowhere, lack: lack.Text + ", so they are lost"}
 }
 
-// ownIf takes an input from the operator's own state if that is exact, or else if a replay of the given nodes would have a gap.
+// ownIf feeds an input from the operator's own state if those rows are exact, or if a replay of the nodes in from would
+// have a gap. Otherwise the input is fed from upstream.
 func (in *inputs) ownIf(exact bool, own *stateRows, from ...*dsl.Node) feed {
 	upstream := plan.Feeding(in.plan.Graph, from...)
 	switch {
@@ -270,7 +275,8 @@ func (f feed) as(s supply) feed {
 	return f
 }
 
-// stored returns the rows that an operator has of an input, if they are of one of some kinds and fit its columns.
+// stored returns the rows that an operator has stored of an input. It returns nil unless they are of one of the kinds,
+// and fit the input's columns.
 func (in *inputs) stored(n *dsl.Node, input int, kinds ...operator.RowsKind) *stateRows {
 	return in.storedAs(n, input, n.Inputs[input][0].Schema(), kinds...)
 }

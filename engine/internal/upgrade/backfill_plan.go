@@ -14,25 +14,26 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// backfillPlan is what a backfill reads, and what it lacks. A plan, a rebuild, a refresh and a rewind all decide by it.
+// backfillPlan describes what a backfill reads, and which input it lacks. `millrace plan`, a rebuild, a refresh and a
+// rewind all base their decisions on it.
 type backfillPlan struct {
 	finder *gapFinder
 	graph  *backfillGraph
 	// firstAccepted returns the earliest event time that an operator accepts when the backfill ends.
 	firstAccepted func(*dsl.Node) int64
-	rewinds       bool // the pipeline then goes on from there, and emits its results again
-	// blocked says why it cannot run, whatever the user accepts; "" if it can.
+	rewinds       bool // the pipeline continues where the backfill ends, and emits later results again
+	// blocked says why the backfill cannot run, whatever the flags; "" if it can.
 	blocked string
 
 	// Set by complete:
-	starts     map[committed.SplitKey]int64            // the first offset that it reads of each partition
-	spared     map[*dsl.Node]*plan.Spared              // of each windowed operator that it runs; nil if that has none
-	incomplete map[*dsl.Node][]gap                     // gapsOf each operator that it computes
+	starts     map[committed.SplitKey]int64            // the first offset that the backfill reads of each partition
+	spared     map[*dsl.Node]*plan.Spared              // the spared windows of each windowed operator; nil if it has none
+	incomplete map[*dsl.Node][]gap                     // the result of gapsOf for each computed operator
 	journals   map[string]map[string]*arrivals.Journal // see findJournals
 }
 
-// planRebuild plans the backfill that computes the state of some operators. Over a gap, an operator that has stored
-// its input keeps those rows, even if a complete replay would give others.
+// planRebuild plans the backfill that computes the state of some operators. If the replay has a gap, an operator that
+// has stored its input keeps those rows, even if a complete replay would give other rows.
 func (p *planner) planRebuild(ctx context.Context, rebuilt, reloaded []*dsl.Node) (*backfillPlan, error) {
 	b, err := p.planBackfill(ctx, p.backfillOf(rebuilt, reloaded).withOpenOnly(p.reopening))
 	if err != nil {
@@ -55,7 +56,7 @@ func (p *planner) planRebuild(ctx context.Context, rebuilt, reloaded []*dsl.Node
 	return p.planBackfill(ctx, b.graph.avoidingReplayOf(sources...).withOpenOnly(openOnly))
 }
 
-// planBackfill plans one that ends at the last epoch.
+// planBackfill plans a backfill that ends at the positions of the last epoch.
 func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*backfillPlan, error) {
 	b, err := newBackfillPlan(ctx, p.past, p.replays, graph)
 	if err != nil {
@@ -65,11 +66,11 @@ func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*back
 		if at, known := p.last.EmittedBy(n); known {
 			return at
 		}
-		if slices.Contains(graph.reloaded, n) && n.Op.Timing != nil && plan.Windowed(n) { // no replay tells how far its input is
+		if slices.Contains(graph.reloaded, n) && n.Op.Timing != nil && plan.Windowed(n) { // no replay shows how far its input has come
 			return committed.Accepts(n, p.past.highestEventTime(n))
 		}
 		at := b.acceptsAt(n, func(source *dsl.Node) int64 { return b.finder.replays[source].watermark })
-		if at == columnar.MaxTime && n.Op.Timing != nil { // no file is left to tell, but the newest windows are open
+		if at == columnar.MaxTime && n.Op.Timing != nil { // no file is left to give a watermark, but the newest windows are open
 			return committed.Accepts(n, p.past.highestKnownEventTime(n))
 		}
 		return at
@@ -96,7 +97,8 @@ func newBackfillPlan(ctx context.Context, past past, replays *replays, graph *ba
 	return b, nil
 }
 
-// acceptsAt returns the earliest event time that an operator accepts once the replayed sources have some watermarks.
+// acceptsAt returns the earliest event time that an operator accepts once each replayed source has reached
+// watermarkOf(source).
 func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node) int64) int64 {
 	if plan.Forgets(n) {
 		return leastOfWindows(n, b.firstAccepted)
@@ -122,7 +124,7 @@ func (b *backfillPlan) gapsOf(n *dsl.Node) []gap {
 	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.harms(n, b.firstAccepted(n)) })
 }
 
-// allGapsOf is gapsOf with those that reach only its final results.
+// allGapsOf returns all gaps in an operator's input. Unlike gapsOf, it includes gaps that reach only final results.
 func (b *backfillPlan) allGapsOf(n *dsl.Node) []gap {
 	return slices.Clone(b.finder.inputGaps(b.graph.node(n)))
 }
@@ -132,8 +134,8 @@ func (b *backfillPlan) unreadable(n *dsl.Node) []gap {
 	return slices.DeleteFunc(b.allGapsOf(n), func(g gap) bool { return !g.unreadable })
 }
 
-// complete prepares the plan to be carried out, during which the epoch changes. whole lists the operators whose
-// final results are wanted too.
+// complete computes everything that the plan needs from the last epoch, since that epoch changes while the plan is
+// carried out. whole lists the operators whose final results are needed too.
 func (b *backfillPlan) complete(whole []*dsl.Node) {
 	b.starts, b.spared = b.findStarts(whole), b.findSpared()
 	b.journals = b.findJournals()
@@ -143,6 +145,8 @@ func (b *backfillPlan) complete(whole []*dsl.Node) {
 	}
 }
 
+// findSpared returns the spared windows of each windowed operator in the graph: the final windows that a gap reaches,
+// which the backfill must neither emit again nor delete.
 func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 	all, last := map[*dsl.Node]*plan.Spared{}, b.finder.past.last
 	for _, node := range b.graph.nodes {
@@ -154,8 +158,8 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 			continue
 		}
 		s := plan.Spared{Complete: firstComplete(n, reachOf(b.finder.inputGaps(node))), Open: b.finalUntil(n)}
-		keeps := !slices.Contains(b.graph.operators, n) // what follows it may still lack them
-		if n.ByWindow != nil {                          // what follows it has a record of its own
+		keeps := !slices.Contains(b.graph.operators, n) // operators downstream may still lack the windows that were spared earlier
+		if n.ByWindow != nil {                          // operators downstream have their own record of spared windows
 			keeps = (keeps || b.graph.skipsFinals(n)) && s.Open > b.firstAccepted(n)
 			for _, table := range plan.Origins(n) {
 				if upstream := all[table]; upstream != nil {
@@ -163,7 +167,7 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 				}
 			}
 		}
-		if was, had := last.Spared(n); had { // a rewind may have opened them again
+		if was, had := last.Spared(n); had { // a rewind may have opened the spared windows again
 			s.Open = max(s.Open, was.Open)
 			if keeps {
 				s.Complete = max(s.Complete, was.Complete)
@@ -177,20 +181,20 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 	return all
 }
 
-// finalUntil returns the time by which those windows of an operator have ended that its sinks have for good.
+// finalUntil returns an event time. The operator's windows that have ended by that time are final in its sinks.
 func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
 	last := b.finder.past.last
 	if n.ByWindow != nil {
 		return max(firstOpen(last, n), leastOfWindows(n, b.finalUntil))
 	}
 	until, known := last.EmittedBy(n)
-	if !known && b.graph.feeds[n] == nil { // it does not run
+	if !known && b.graph.feeds[n] == nil { // the operator does not run in the backfill
 		return columnar.MinTime
 	}
 	if !known {
 		until = b.firstAccepted(n)
 	}
-	if until == columnar.MaxTime { // no input is left to tell, but windows that have had no row yet are not final
+	if until == columnar.MaxTime { // no input is left to give a watermark, but windows without a row yet are not final
 		until = committed.Accepts(n, b.finder.past.highestKnownEventTime(n))
 	}
 	if highest := b.finder.past.highestEventTime(n); slices.Contains(b.graph.operators, n) && last.HasLedgers && highest != columnar.MaxTime {
@@ -273,8 +277,8 @@ func describeReads(reads []Reread) string {
 	return strings.Join(texts, ", and ")
 }
 
-// record makes the next epoch record what the new state of some operators was computed from, and what it lacks.
-// accepted is set if the user has consented to that.
+// record makes the next epoch record which input the new state of the operators was computed from, and what that state
+// lacks. accepted is set if the user has accepted that loss.
 func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 	last := b.finder.past.last
 	for n, s := range b.spared {
@@ -299,12 +303,13 @@ func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 	}
 }
 
-// writesAgain returns the least start of the windows of an operator that its sinks get again, or MaxTime.
+// writesAgain returns the earliest start of the windows that an operator's sinks get again, or MaxTime if they get
+// none.
 func (b *backfillPlan) writesAgain(n *dsl.Node) int64 {
 	from := columnar.MinTime
 	if b.rewinds {
 		from = firstNeeded(n, b.firstAccepted(n))
-		if plan.TimingOf(n).Reach == 0 { // nothing tells where they begin
+		if plan.TimingOf(n).Reach == 0 { // the starts of its windows are unknown
 			from = b.firstAccepted(n)
 		}
 	} else if n.Table == nil {
@@ -316,7 +321,8 @@ func (b *backfillPlan) writesAgain(n *dsl.Node) int64 {
 	return from
 }
 
-// reindex takes the index of event times from the backfill, where that has read a whole partition.
+// reindex replaces a partition's index of event times with the backfill's index, if the backfill has read the whole
+// partition.
 func (b *backfillPlan) reindex(backfill *committed.Epoch) {
 	for source, r := range b.finder.replays {
 		for _, p := range r.partitions {
@@ -327,7 +333,8 @@ func (b *backfillPlan) reindex(backfill *committed.Epoch) {
 	}
 }
 
-// followsOnly reports whether an operator reads only tables that keep all their rows, so that it lacks only what they do.
+// followsOnly reports whether an operator reads only tables that keep all their rows. Such an operator lacks only what
+// those tables lack, and needs no recorded loss of its own.
 func followsOnly(n *dsl.Node) bool {
 	return plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), func(table *dsl.Node) bool { return !plan.KeepsAllRows(table) })
 }

@@ -15,24 +15,25 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// stateRows is rows that a backfill takes from the state of an operator.
+// stateRows describes rows that a backfill reads from the state of an operator.
 type stateRows struct {
 	owner  *dsl.Node
-	schema *columnar.Schema // as they are needed
+	schema *columnar.Schema // the columns that the backfill needs
 
-	// The rest is unset for the rows of the owner's own table.
+	// The other fields are unset if the rows are the owner's own table, rather than its stored input.
 	*operator.StoredRows
 	from    []int    // by column of schema: its index in the stored rows, or -1 for null
-	missing []string // the columns that are null for that reason, and are read
+	missing []string // the columns that are read, but are null because they are not stored
 	keep    func(stored *columnar.Batch, row int) bool
 
-	discarded []string // the stored columns whose values the rows go without
+	discarded []string // the stored columns whose values are not passed on
 }
 
-// scanOf returns the rows of an operator's table. Of a table of windows, those are the open ones.
+// scanOf returns the rows of an operator's table. For a table of windows, these are the open windows.
 func scanOf(table *dsl.Node) *stateRows { return &stateRows{owner: table, schema: table.Schema} }
 
-// storedAs returns the rows that an operator has of an input, if they are of one of some kinds and fit a schema.
+// storedAs returns the rows that an operator has stored of an input. It returns nil unless they are of one of the
+// kinds, and fit the schema.
 func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kinds ...operator.RowsKind) *stateRows {
 	layout, isThere := in.layouts[n]
 	if !isThere || !plan.MayStoreRows(n) || slices.Contains(in.reloaded, n) {
@@ -46,7 +47,7 @@ func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kind
 	for _, c := range schema.Columns {
 		at := l.Schema.Index(c.Name)
 		switch {
-		case at >= 0 && in.redefines(n.Inputs[input], c.Name): // whatever its type was, dropRedefined follows
+		case at >= 0 && in.redefines(n.Inputs[input], c.Name): // the old type does not matter, since dropRedefined drops the values
 		case at >= 0 && !fits(l.Schema.Columns[at].Type, c.Type), at < 0 && !l.OthersUnread && !c.Type.Nullable:
 			return nil
 		case at < 0 && !l.OthersUnread:
@@ -55,7 +56,7 @@ func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kind
 		l.from = append(l.from, at)
 	}
 	for _, name := range l.Schema.Names() {
-		if schema.Index(name) < 0 && name != "row_id" { // the operator adds that itself
+		if schema.Index(name) < 0 && name != "row_id" { // the operator adds row_id itself
 			l.discarded = append(l.discarded, name)
 		}
 	}
@@ -86,7 +87,8 @@ func (l *stateRows) drop(outdated func(name string) bool) bool {
 	return true
 }
 
-// keepFinal leaves out the open windows, of which the rows have come along a path. It reports whether a column tells those.
+// keepFinal restricts the rows to final windows. path leads from the table of windows to the owner. It reports false if
+// no stored column shows which windows are final.
 func (l *stateRows) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	table := path.Origin
 	find := func(name string) int {
@@ -120,7 +122,7 @@ func (l *stateRows) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 
 const keptNulls = "rows that it has kept from its state have null in "
 
-// lack says in what rows that are not exact differ from those of a complete replay.
+// lack describes, for a message, how these rows differ from a complete replay. Call it only if they are not exact.
 func (l *stateRows) lack() string {
 	text := "it has kept rows from its state, which may be those of an earlier version"
 	if l.missing != nil {
@@ -132,7 +134,7 @@ func (l *stateRows) lack() string {
 	return text
 }
 
-// scan emits the rows. A column that is null is nil.
+// scan emits the rows in batches. The array of a column that is null in all rows is nil.
 func (l *stateRows) scan(state dataflow.State, emit func(*columnar.Batch) error) error {
 	switch {
 	case l.StoredRows == nil && plan.Scannable(l.owner):

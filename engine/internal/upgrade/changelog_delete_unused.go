@@ -14,14 +14,14 @@ import (
 )
 
 // DeleteUnused writes tombstones for the state that was dropped or replaced, or that an interrupted replacement has
-// left. Its epochs record the present file, so all state must be fit for that. What a failure leaves is deleted
-// at the next take-over.
+// left. Its epochs record the present file, so all remaining state must fit that file. If it fails, the next take-over
+// deletes the rest.
 func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
 	s, names := storeOf(sh), slices.Clone(sh.Last.Dropped)
 	if len(names) == 0 {
 		return nil
 	}
-	if sh.Last.HasLedgers { // an earlier release has filled them again since a rewind
+	if sh.Last.HasLedgers { // an earlier release has filled the ledgers again since a rewind
 		names = slices.DeleteFunc(names, func(as string) bool { return as == state.LedgerNode.Name })
 	}
 	err := s.write(ctx, func(put committed.RecordFunc) error {
@@ -33,14 +33,14 @@ func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
 		}
 		return s.commits.CommitState(ctx)
 	})
-	if len(s.plan.Stages) == 0 && errors.Is(err, client.ErrNotAuthorized) { // it no longer needs the changelog's ACLs
+	if len(s.plan.Stages) == 0 && errors.Is(err, client.ErrNotAuthorized) { // a pipeline without state needs no ACLs for the changelog
 		return nil
 	}
 	return err
 }
 
-// deleteKeysOf passes to put a tombstone for every key that the changelog has under some stable names. A key may be deleted
-// twice, so no more keys need be remembered than fit in memory.
+// deleteKeysOf passes to put a tombstone for every key that the changelog has under the given stable names. Deleting a
+// key twice is harmless, so it writes the tombstones whenever its keys fill an eighth of the state's memory limit.
 func (s store) deleteKeysOf(ctx context.Context, names []string, put committed.RecordFunc) error {
 	if len(names) == 0 {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 )
 
-// liveKeyBytes is what a key takes besides its text, with room for the map and the slices to grow.
+// liveKeyBytes is the memory that a key takes besides its text, with room for the map and the slices to grow.
 const liveKeyBytes = 64
 
 // liveKeys collects the keys of a changelog that need a tombstone. It allocates nothing per key, and keeps the order of
@@ -29,7 +29,7 @@ type liveKey struct {
 
 func newLiveKeys() *liveKeys { return &liveKeys{seed: maphash.MakeSeed(), index: map[uint64]int{}} }
 
-// set notes a record. live is false for a tombstone.
+// set records that the changelog has a record with this key. live is false for a tombstone.
 func (l *liveKeys) set(partition int32, key []byte, live bool) {
 	hash := maphash.Bytes(l.seed, key) + uint64(partition)
 	if i, found := l.index[hash]; found && bytes.Equal(l.textOf(l.keys[i]), key) {

@@ -28,10 +28,10 @@ func storeOf(s *shard.Shard) store { return store{s.Plan, s.Log, s.State, s.Comm
 // replacement is new state for some operators.
 type replacement struct {
 	operators []*dsl.Node
-	// entries passes all of that state to put, as changelog records under the operators' present stable names.
+	// entries passes all of the new state to put, as changelog records under the operators' present stable names.
 	entries func(put committed.RecordFunc) error
-	// prepare runs just before the commit that switches to the new state, while the names are still the old ones. It
-	// adds what that commit records. If it fails, the old state stays.
+	// prepare runs just before the commit that switches to the new state, while the operators still have their old
+	// stable names. It adds to what that commit records. If it fails, the old state stays.
 	prepare func() error
 	moved   []dataflow.SplitReport // the splits that the same commit moves
 }
@@ -53,9 +53,9 @@ func joinReplacements(parts []replacement) (all replacement) {
 	return all
 }
 
-// replaceState writes new state beside the old, and switches to it with one commit; see committed.Switch. That
-// commit records the present file, so it must bring all state that the file cannot use as it is. DeleteUnused
-// should follow.
+// replaceState writes new state beside the old, and switches to it with one commit; see committed.Switch. That commit
+// records the present file, so parts must replace all state that the file cannot use as it is. The caller should then
+// call DeleteUnused.
 func (s store) replaceState(ctx context.Context, parts ...replacement) error {
 	r := joinReplacements(parts)
 	next, err := s.commits.Last.BeginSwitch(r.operators)
@@ -83,7 +83,7 @@ func (s store) replaceState(ctx context.Context, parts ...replacement) error {
 // write calls do with a writer to the changelog, which commits whenever an epoch is full. do must commit the rest.
 func (s store) write(ctx context.Context, do func(put committed.RecordFunc) error) (err error) {
 	put := s.commits.StateWriter(ctx)
-	if s.commits.AtLeastOnce { // records are then visible without a commit, so their names must be listed as dropped first
+	if s.commits.AtLeastOnce { // without transactions, records are visible at once, so first commit their names as dropped
 		err = s.commits.CommitState(ctx)
 	}
 	if err == nil {
@@ -96,7 +96,7 @@ func (s store) write(ctx context.Context, do func(put committed.RecordFunc) erro
 	return err
 }
 
-// rebuilt returns the replacement of the operators' state by that of the nodes that a backfill has computed for them.
+// rebuilt returns the replacement that gives the planned operators the state which the backfill has computed.
 func (s store) rebuilt(planned *backfillPlan, backfill *shard.Shard, accepted bool, moved []dataflow.SplitReport) replacement {
 	graph, operators := planned.graph, planned.graph.operators
 	computed := graph.nodesOf(operators)
@@ -147,7 +147,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 	})
 }
 
-// recordMisses makes the open epoch record what the operators that a backfill has computed did not get.
+// recordMisses makes the open epoch record what each computed operator lacks because rows failed in the backfill.
 func (s store) recordMisses(backfill *shard.Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
 		if err := s.commits.Last.NoteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {

@@ -11,14 +11,14 @@ import (
 
 // storedState summarizes one operator's records in the changelog.
 type storedState struct {
-	keys   map[uint64]struct{} // by their hashes
+	keys   map[uint64]struct{} // the hashes of the live keys
 	layout *statestore.StateLayout
-	// overflowed is set once there were more keys than MaxEntries. Later tombstones may delete all that
-	// were counted and leave others, so the state then never passes for empty.
+	// overflowed is set once MaxEntries keys were live. Later tombstones may delete all counted keys and leave other
+	// keys, so the state then never counts as empty.
 	overflowed bool
 }
 
-// entries accepts a nil receiver.
+// entries returns the number of live keys, capped at MaxEntries. It accepts a nil receiver.
 func (s *storedState) entries() int {
 	if s == nil {
 		return 0

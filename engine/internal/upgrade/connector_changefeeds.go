@@ -2,7 +2,8 @@ package upgrade
 
 import "fmt"
 
-// checkChangefeeds refuses to continue the position of a source that was read by itself in a changefeed.
+// checkChangefeeds refuses the run if a source that an earlier release read by itself is now part of a changefeed,
+// which cannot continue from that source's position.
 func (p *planner) checkChangefeeds() error {
 	switch separate, together := p.last.SeparateSources(); {
 	case len(separate) == 0:

@@ -9,12 +9,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A source of many tables has no state in the engine, and reads tables again by itself while the pipeline runs.
-// A take-over only renews its position, if it has a verdict or is rewound.
+// A source of many tables copies a database; see package dbcopy. It has no state in the engine, and reads tables again
+// by itself while the pipeline runs. A take-over only renews the source's position, if the source has a verdict or is
+// rewound.
 
 func hasManyTables(n *dsl.Node) bool { return copies.SourceOf(n) == n }
 
-// planCopies says what a run does with such sources and their sinks, unless they have verdicts.
+// planCopies reports what a run does with each source of many tables and its sinks. It skips nodes that have a verdict.
 func (p *planner) planCopies() (all []OperatorState) {
 	for _, n := range p.plan.Graph.Nodes {
 		if copies.SourceOf(n) == nil || p.verdicts[n].Reason != "" {

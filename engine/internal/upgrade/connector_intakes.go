@@ -14,8 +14,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// The records of an intake were acknowledged, so their senders no longer have them. A source that has
-// unread ones is therefore removed only if the user discards them, like the state of an operator.
+// An intake is the topic in which a source stores the records that senders push to it. Those records were acknowledged,
+// so the senders no longer have them. A source with unread records can therefore be removed only if the user discards
+// the records with --drop-state, like the state of an operator.
 
 // errEnough ends the count of unread records.
 var errEnough = errors.New("enough records were counted")
@@ -60,7 +61,7 @@ func (p *planner) countUnread(ctx context.Context, as string) (count int, err er
 	return count, err
 }
 
-// retireIntakes deletes the records that the user has given up. The topics stay: until an epoch has
+// retireIntakes deletes the unread records that --drop-state has discarded. The topics stay: until an epoch has
 // committed, the previous version must be able to run again.
 func (p *planner) retireIntakes(ctx context.Context, s *shard.Shard, found []OperatorState) error {
 	for _, as := range p.last.RemovedIntakes(&p.Recorded.Epoch) {

@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
-// The rows in an outbox belong to the sink that wrote them, and its open delivery may be half done. So
-// while any wait, only addresses and credentials can change.
+// An outbox is the topic in which a sink's rows wait for delivery to an external system. The rows belong to the sink
+// that wrote them, and a delivery may be half done. So while any rows wait, an edit of the sink can change only
+// addresses and credentials.
 
 // planOutboxes returns the sinks whose waiting rows this pipeline cannot deliver.
 func (p *planner) planOutboxes() (all []OperatorState) {

@@ -5,9 +5,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// A source's position can keep it reading rows as an earlier release did, since the state holds them in that form;
-// see connectors.SourcePlan.Outdated. A rebuild of all state behind the source replays it from the renewed
-// position, and commits that with the state. Any other rebuild leaves both as they are.
+// A source is outdated if its position makes it read rows as an earlier release did, because the state holds rows in
+// that form; see connectors.SourcePlan.Outdated. A rebuild of all state downstream of the source replays the source
+// from a renewed position, and commits that position with the state. Any other rebuild leaves the source outdated.
 
 // renewedSources returns the outdated sources upstream of a node that the policy asks to rebuild.
 func renewedSources(p past, policy *StatePolicy, n *dsl.Node) (sources []*dsl.Node) {
@@ -34,14 +34,14 @@ func outdatedReading(p past, source *dsl.Node) string {
 	return ""
 }
 
-// moveOutdated renews the outdated sources behind which all state is rebuilt.
+// moveOutdated renews the position of each outdated source whose keyed operators downstream are all rebuilt.
 func (r *renewal) moveOutdated(p *plan.Plan, rebuilding []*dsl.Node) {
 	for _, f := range p.Sources {
 		source := f.Head
 		if behind := p.KeyedFrom(source); source.Source.Outdated == nil || len(behind) == 0 || !includes(rebuilding, behind) {
 			continue
 		}
-		_ = r.move(source, func(_ string, position []byte) ([]byte, error) { // it fails only if this function does
+		_ = r.move(source, func(_ string, position []byte) ([]byte, error) { // move fails only if this callback does
 			renewed, _ := source.Source.Outdated(position)
 			return renewed, nil
 		})

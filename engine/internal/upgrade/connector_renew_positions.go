@@ -15,15 +15,16 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 )
 
-// renewal holds the positions that a rebuild or a rewind moves outside any topic. They commit with the state.
+// renewal holds the new positions that a rebuild or a rewind gives to sources which read no topic. The positions are
+// committed together with the new state.
 type renewal struct {
 	last      *committed.Epoch
-	stale     map[*dsl.Node]connectors.Verdict // the sources that were renewed; their verdicts end with that commit
+	stale     map[*dsl.Node]connectors.Verdict // the renewed sources, whose verdicts that commit clears
 	positions map[committed.SplitKey]dataflow.SplitReport
 }
 
-// renew asks stale sources for positions from which they can continue. They may replace what they have on the
-// other side, so their verdicts are committed first, which fails if another worker has taken over.
+// renew asks stale sources for positions from which they can continue. A source may replace what it has created in the
+// external system. So renew first commits the verdicts, which fails if another worker has taken over.
 func renew(ctx context.Context, s *shard.Shard, stale map[*dsl.Node]connectors.Verdict) (*renewal, error) {
 	if err := s.CommitVerdicts(ctx, stale); err != nil {
 		return nil, err
@@ -32,8 +33,9 @@ func renew(ctx context.Context, s *shard.Shard, stale map[*dsl.Node]connectors.V
 	return r, r.add(ctx, s, stale)
 }
 
-// addSnapshots renews the other tables of which a backfill takes a snapshot. It loads all holders of such a table, so
-// none needs an earlier change, which could have values from before a migration.
+// addSnapshots also renews the table sources that are not stale, but of which the backfill takes a snapshot. The
+// backfill loads every operator that holds rows of such a table, so no operator needs an earlier change, which could
+// have values from before a migration.
 func (r *renewal) addSnapshots(ctx context.Context, s *shard.Shard, g *backfillGraph) error {
 	tables := map[*dsl.Node]connectors.Verdict{}
 	for _, n := range snapshotsOf(g) {
@@ -62,7 +64,8 @@ func (r *renewal) add(ctx context.Context, s *shard.Shard, sources map[*dsl.Node
 	return nil
 }
 
-// move passes each position of a source through a function, which returns nil to keep it.
+// move passes each position of a source to the function to, which returns the new position, or nil to keep the
+// position.
 func (r *renewal) move(n *dsl.Node, to func(split string, position []byte) ([]byte, error)) error {
 	for split, position := range r.last.PositionsOf(n.Name) {
 		key := committed.SplitKey{Source: n.Name, Split: split}
@@ -82,7 +85,7 @@ func (r *renewal) move(n *dsl.Node, to func(split string, position []byte) ([]by
 	return nil
 }
 
-// bound makes a backfill read up to the moved positions, and so under their rules.
+// bound makes a backfill end at the renewed positions, so that the sources also read rows as those positions prescribe.
 func (r *renewal) bound(b *backfill) {
 	for key, moved := range r.positions {
 		end := b.ends[key]
@@ -91,7 +94,7 @@ func (r *renewal) bound(b *backfill) {
 	}
 }
 
-// followReplays moves each table to its new snapshot.
+// followReplays moves the position of each table source to the snapshot that the backfill has read.
 func (r *renewal) followReplays(b *backfill) error {
 	for _, n := range b.graph.sources() {
 		c := n.Source.Continuity
@@ -111,7 +114,8 @@ func (r *renewal) followReplays(b *backfill) error {
 	return nil
 }
 
-// finish makes the next epoch that completes the state clear the verdicts. It returns the splits for that epoch.
+// finish makes the next epoch that completes the state clear the verdicts on the renewed sources. It returns the moved
+// splits, which that epoch must commit.
 func (r *renewal) finish() []dataflow.SplitReport {
 	for n := range r.stale {
 		r.last.SetOutsideVerdict(n, connectors.Verdict{})
@@ -119,7 +123,8 @@ func (r *renewal) finish() []dataflow.SplitReport {
 	return slices.Collect(maps.Values(r.positions))
 }
 
-// reportGaps adds the changes that the user has given up to the pipeline's losses, once that has committed.
+// reportGaps reports as losses the changes that --accept-gap has skipped. Call it after the new positions are
+// committed.
 func (r *renewal) reportGaps(progress *monitor.Progress) {
 	for n, v := range r.stale {
 		if v.Broken && !plan.ReadsAgain(n) {

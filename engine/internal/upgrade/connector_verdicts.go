@@ -18,11 +18,15 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// A source or sink compares its external system with what the pipeline has recorded of it. If they differ, the result
+// is a connectors.Verdict, and the node is stale: either doubtful, which only warns, or broken, which stops the
+// pipeline until the user gives a flag.
+
 // verifyTimeout is how long a server that does not answer delays a take-over. The connector verifies again
 // once it has connected.
 const verifyTimeout = 10 * time.Second
 
-// verify sets the verdicts on sources and sinks, from the records and from the other side.
+// verify sets p.verdicts from the recorded verdicts and from the external systems, which it asks concurrently.
 func (p *planner) verify(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
@@ -97,7 +101,7 @@ func (p *planner) verifySink(ctx context.Context, n *dsl.Node) (all connectors.V
 	return all, nil
 }
 
-// worse returns the verdict that needs the larger remedy, or else the first.
+// worse returns the verdict that needs the larger remedy, or a if they are equally bad.
 func worse(a, b connectors.Verdict) connectors.Verdict {
 	rank := func(v connectors.Verdict) int {
 		switch {
@@ -117,14 +121,15 @@ func worse(a, b connectors.Verdict) connectors.Verdict {
 	return a
 }
 
-// isNewlyBroken reports whether a node is broken for good, and no commit says so yet.
+// isNewlyBroken reports whether a node is irreversibly broken, and no commit records that yet.
 func (p *planner) isNewlyBroken(n *dsl.Node) bool {
 	v := p.verdicts[n]
 	return v.Broken && !v.Reversible && !p.last.OutsideVerdict(n).Broken
 }
 
-// verifyPreview is verify beside a worker that may be running. The other side can then be ahead of the records
-// that were read. So a new verdict counts only if those have not moved; otherwise that worker verifies.
+// verifyPreview is verify for a planner beside which a worker may be running. The external system can then be ahead of
+// the epoch that the planner has read. So a new broken verdict counts only if no epoch was committed meanwhile.
+// Otherwise the running worker verifies.
 func (p *planner) verifyPreview(ctx context.Context) error {
 	p.verify(ctx)
 	if !slices.ContainsFunc(p.plan.Graph.Nodes, p.isNewlyBroken) {
@@ -165,7 +170,8 @@ func (p *planner) remedyRequested(n *dsl.Node) bool {
 	})
 }
 
-// dismisses reports whether the policy ends the doubt of a table source, which then keeps its rows and its position.
+// dismisses reports whether --accept-gap clears the doubtful verdict on a table source, which then keeps its rows and
+// its position.
 func (p *planner) dismisses(n *dsl.Node) bool {
 	v := p.verdicts[n]
 	return p.policy.AcceptGap && v.Reason != "" && !v.Broken && n.Kind == dsl.Source && plan.ReadsAgain(n) && !p.remedyRequested(n)
@@ -176,8 +182,8 @@ func (p *planner) needsAction(n *dsl.Node) bool {
 	return n.Kind == dsl.Operator && p.last.OutsideVerdict(n).Broken || p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n) || p.dismisses(n)
 }
 
-// postponeVerdicts sets the verdicts aside while no state can change: among other shards, or with steps left. It
-// returns the nodes for which the shard must reach a cut.
+// postponeVerdicts sets the verdicts aside while no state can change, because other shards are running or an operator
+// has steps left. It returns the nodes whose verdicts need the shard to reach a cut.
 func (p *planner) postponeVerdicts(distributed bool) (suspended []*dsl.Node) {
 	last := &p.Recorded.Epoch
 	if !distributed && len(last.Unfinished) == 0 {
@@ -202,8 +208,9 @@ func (p *planner) staleState(n *dsl.Node) OperatorState {
 	return s
 }
 
-// recordVerdicts makes the next epoch record the doubts that stay, and warns of them. It clears the verdicts on
-// sinks that the plan deals with. That on a source stays until its new position commits.
+// recordVerdicts makes the next epoch record the doubtful verdicts that stay, and warns about them. It clears the
+// verdicts on the sinks that the plan deals with. The verdict on a source stays until the source's new position is
+// committed.
 func (p *planner) recordVerdicts(found []OperatorState) {
 	for _, n := range p.plan.Outboxes() {
 		if !p.isVerifiable(n) {

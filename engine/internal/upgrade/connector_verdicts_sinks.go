@@ -7,7 +7,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// planStaleSinks adds the verdicts on sinks to the plans of their refreshes, or plans without one.
+// planStaleSinks adds to refreshes a plan for each sink that has a verdict, unless a refresh already clears that
+// verdict.
 func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 	for _, n := range p.staleNodes() {
 		if n.Kind != dsl.Sink || slices.ContainsFunc(refreshes, func(s OperatorState) bool { return s.connector == n }) {
@@ -28,8 +29,8 @@ func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 	return refreshes
 }
 
-// restartSink makes the next epoch clear the verdict on a sink. A broken sink gets a new UID, of which its target
-// knows nothing. rewritten is set if all rows are written again, so that those which wait are not needed.
+// restartSink makes the next epoch clear the verdict on a sink. A broken sink gets a new UID, which its target does not
+// know. rewritten is set if all rows are written again, so that the rows waiting in the outbox are not needed.
 //
 // A doubtful sink keeps its UID, by which the target still recognizes the deliveries of a replaced worker.
 func (p *planner) restartSink(n *dsl.Node, rewritten bool) {

@@ -35,14 +35,14 @@ func (r *rebuildPlanner) planSourceVerdicts(ctx context.Context) (sources []Oper
 	return sources, nil
 }
 
-// planNewSnapshot plans to read the table of a stale source again, and to rebuild its holders.
+// planNewSnapshot plans to read the table of a stale source again, and to rebuild the operators that hold its rows.
 func (r *rebuildPlanner) planNewSnapshot(ctx context.Context, s *OperatorState, n *dsl.Node) error {
 	requested := r.p.remedyRequested(n)
 	u, err := r.unitOf(ctx, n)
 	switch {
 	case err != nil && requested:
 		return err
-	case err != nil: // the verdict says more than an error of the source
+	case err != nil: // the verdict is more useful than the source's error
 	case u.blocked != "":
 		s.Remedy = fmt.Sprintf("it cannot be rebuilt, because %s; to start over, run `millrace cleanup`, and then the pipeline under another name", u.blocked)
 	case len(u.lost) > 0 && !(requested && r.p.policy.AcceptGap):

@@ -18,10 +18,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// convertedState is the result of a conversion or a refill, until a commit switches to it.
+// This file carries out conversions, which convert_plan.go plans: it copies an aggregate's state into the layout of its
+// edited calls. A call is one aggregate function with its arguments, such as sum(amount).
+
+// convertedState holds the result of a conversion or a refill until a commit switches to it.
 type convertedState struct {
 	*conversion           // nil for a refill
-	node, as    *dsl.Node // in the pipeline, and in state
+	node, as    *dsl.Node // the operator in the pipeline, and the node under which state has it
 	state       *state.Backend
 	lack        operator.Lack
 }
@@ -51,7 +54,8 @@ func (w *Work) convert(ctx context.Context, s *shard.Shard) error {
 	return nil
 }
 
-// copyState adds an aggregate's state in its new layout to w.converted. replay is the state of c.replay.
+// copyState copies an aggregate's state into its new layout, and adds the result to w.converted. replay is the state
+// that the backfill c.replay has computed, or nil.
 func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, replay *state.Backend) error {
 	s.Progress.Life.Set(monitor.StatusRebuilding, "")
 	began := time.Now()
@@ -67,7 +71,7 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 	defer s.State.Release()
 	to := &convertedState{conversion: c, node: c.node, as: c.node, state: s.State.NewTemporary(c.node)}
 	w.converted = append(w.converted, to)
-	if err := to.state.LoadCheckpoints(nil); err != nil { // there are none
+	if err := to.state.LoadCheckpoints(nil); err != nil { // temporary state has no checkpoints
 		return err
 	}
 	used, _ := s.State.Memory()
@@ -91,7 +95,7 @@ func (w *Work) makeRoom(s *shard.Shard, to *convertedState) error {
 	return nil
 }
 
-// fill converts the state of all tasks at once.
+// fill converts the state of all tasks concurrently, and waits for them.
 func (c *convertedState) fill(ctx context.Context, stored, replay *state.Backend) error {
 	name, from, _ := stored.Of(c.node)
 	_, to, _ := c.state.Of(c.node)
@@ -134,7 +138,7 @@ func (c *conversion) convertTask(ctx context.Context, name string, from, to, rep
 		err = views.Step()
 	}
 	for _, t := range append(growing, from) {
-		err = errors.Join(err, t.Err()) // a row that could not be read looks like none
+		err = errors.Join(err, t.Err()) // a row that could not be read would look absent
 	}
 	return lack, err
 }
@@ -166,7 +170,7 @@ func (w *Work) discardConverted() (err error) {
 	return err
 }
 
-// presentState is a shard's state, with that of converted operators in place of the stored.
+// presentState is a shard's state, in which converted operators have their new state in place of the stored state.
 type presentState struct {
 	*state.Backend
 	converted []*convertedState

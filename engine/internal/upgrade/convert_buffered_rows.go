@@ -8,9 +8,10 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// An operator can hold closed windows for longer than their input lasts, as a month's top holds days. A column that is
-// added to those must allow null, even if the aggregate's own windows are complete. So the aggregate is converted,
-// which makes the call late.
+// An operator downstream of an aggregate can hold closed windows for longer than the topic keeps their input: a monthly
+// ranking holds daily results. A column that is added to the aggregate must then allow null in the held rows, even if
+// the aggregate's own windows are complete. So the aggregate is converted rather than rebuilt, which makes the new call
+// a late call; see convert_late_calls.go.
 
 // unfitHolders returns the operators that hold rows of an aggregate's stream, and cannot use them as they are.
 func (p *planner) unfitHolders(n *dsl.Node) (holders []*dsl.Node) {
@@ -40,7 +41,7 @@ func (r *rebuildPlanner) holderNeedsNulls(ctx context.Context, c *conversion) (b
 	return false, nil
 }
 
-// wayToKeep returns how an operator can keep the rows that it holds without a column, or "".
+// wayToKeep returns advice on how an operator can keep buffered rows that lack a column, or "".
 func (r *rebuildPlanner) wayToKeep(s *OperatorState) string {
 	lack := r.p.lacks[s.node]
 	lacks, way := lack != nil && lack.nullsWouldFit && s.cause == lack.Text, ""
@@ -52,7 +53,7 @@ func (r *rebuildPlanner) wayToKeep(s *OperatorState) string {
 		case other == nil || !HasCalls(up) || !slices.Contains(r.p.unfitHolders(up), s.node):
 		case other.Refused && other.LateColumns != nil:
 			return "run with --rebuild-state " + up.Name + " --rebuild-state " + s.Operator + ", which makes the new columns null in the rows that it holds"
-		case lacks && plan.Windowed(up): // the source's types do not decide those of its results
+		case lacks && plan.Windowed(up): // the source's types do not decide the types of the window's results
 			way = "put a map before it that gives it the columns that it had"
 		}
 	}

@@ -13,8 +13,10 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// The type of a late call's column reaches every operator and sink behind it. So a worker finds those calls before it
-// opens any, and plans its file again. A take-over only checks that choice, and records it.
+// A late call is an aggregate function that was added after some of its input had been deleted. Its column must allow
+// null, and that type reaches every operator and sink downstream. So a worker finds the late calls before it opens any
+// operator or sink, and plans its file again with them. A take-over only checks that the worker has found the right
+// calls, and records them.
 
 // LateCalls holds the rules of late calls, by operator.
 type LateCalls map[string]operator.LateCalls
@@ -47,8 +49,8 @@ func callsOf(n *dsl.Node) []operator.Call {
 	return nil
 }
 
-// KnownLateCalls returns the late calls that an epoch has recorded, and those that a graph was planned with.
-// settled is false if the policy may add others; see AddLateCalls.
+// KnownLateCalls returns the late calls that the last epoch has recorded, and the late calls that the graph was planned
+// with. settled is false if the policy may add more; see AddLateCalls.
 func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (all LateCalls, settled bool) {
 	all = LateCalls{}
 	edited, chosen := false, false
@@ -74,8 +76,9 @@ func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (a
 	return all, chosen || !edited || len(policy.Rebuild) == 0
 }
 
-// mayLiftMasks reports whether consent can change the results of an operator. Shards that have not ended need the
-// layout that they had, and a reader of windows could not get the final ones again.
+// mayLiftMasks reports whether --accept-gap may replace the nulls of an operator's late calls with partial values. It
+// may not while several shards run, since they need the state layout that they had. Nor may it if another operator
+// reads the table of windows, since that operator could not get the final windows again.
 func mayLiftMasks(g *dsl.Graph, last *committed.Epoch, n *dsl.Node) bool {
 	isReader := func(other *dsl.Node) bool {
 		return plan.Keyed(other) && !other.Op.Regroups && slices.Contains(plan.Origins(other), n)
@@ -83,8 +86,8 @@ func mayLiftMasks(g *dsl.Graph, last *committed.Epoch, n *dsl.Node) bool {
 	return !last.Layout.Distributed() && !(plan.IsWindowTable(n) && slices.ContainsFunc(g.Nodes, isReader))
 }
 
-// AddLateCalls returns known with the calls that a run would add over a gap. The shard need not be open. again is set if
-// their types may change the calls of another aggregate.
+// AddLateCalls returns known plus the calls that a run would add although some of their input is gone. The shard need
+// not be open. again is set if their new types may change the calls of an aggregate downstream.
 func AddLateCalls(ctx context.Context, s *shard.Shard, policy *StatePolicy, known LateCalls) (all LateCalls, again bool, err error) {
 	p, err := previewPlanner(ctx, s, policy)
 	if err != nil {
@@ -152,7 +155,7 @@ func (p *planner) recordCalls() {
 			p.logger.Warn(fmt.Sprintf("--accept-gap leaves the nulls in the new columns of %s: it works only after all workers were stopped, and unless another operator reads its early results", f.Head.Name))
 		}
 	}
-	for _, sink := range p.plan.TableSinks() { // the loss of a column ends with it
+	for _, sink := range p.plan.TableSinks() { // a loss ends when the sink no longer has its columns
 		was := p.last.Losses(sink)
 		now := slices.DeleteFunc(slices.Clone(was), func(l committed.StateLoss) bool {
 			return l.Columns != nil && !slices.ContainsFunc(l.Columns, func(name string) bool { return sink.Schema.Index(name) >= 0 })

@@ -17,24 +17,25 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An aggregate keeps its state by call. If only its calls were edited, a conversion copies that state into the new layout,
-// so the calls that stay need no input. A rebuild takes its place only if that is asked for, and loses nothing.
+// An aggregate keeps separate state for each call, that is, for each aggregate function with its arguments. If only the
+// calls were edited, a conversion copies the state into the new layout, so the calls that stay need no input. A rebuild
+// replaces the conversion only if the user asks for it, and the rebuild loses nothing.
 
 // conversion is the plan for one aggregate.
 type conversion struct {
 	node   *dsl.Node
 	stored statestore.StateLayout
 	edit   operator.CallEdit
-	added  []operator.Call // those that lack rows unless a replay gives them
+	added  []operator.Call // the new calls, which lack earlier rows unless a replay supplies them
 
 	// The rest concerns the added calls.
 	replay   *backfillPlan // nil if no input can be read again
-	cause    string        // why they lack rows
+	cause    string        // why the added calls lack rows
 	reach    int64         // the highest event time that the replay lacks
-	highest  int64         // that of all rows so far
+	highest  int64         // the highest event time of all rows read so far
 	sameRows bool          // see operator.Conversion
 
-	// irreplaceable says why no replay could give the stored calls their values again; "" if one could.
+	// irreplaceable says why a replay could not compute the values of the stored calls again; "" if it could.
 	irreplaceable string
 }
 
@@ -46,7 +47,7 @@ func conversionOf(p *planner, n *dsl.Node) *conversion {
 		return nil
 	case p.past.isNew(n) || len(p.Changelog.Lost) > 0 || hasFormerWindows(p.past, n) || p.past.needsForgottenWindows(n):
 		return nil
-	case stored.entries() == 0 && !plan.IsWindowTable(n) && p.unfitHolders(n) == nil: // otherwise results outlast its state
+	case stored.entries() == 0 && !plan.IsWindowTable(n) && p.unfitHolders(n) == nil: // no earlier result remains anywhere
 		return nil
 	}
 	c := &conversion{node: n, stored: *stored.layout, edit: calls.EditOf(*stored.layout)}
@@ -67,7 +68,8 @@ func mayHaveFinalWindows(p past, n *dsl.Node) bool {
 	return plan.Forgets(n) || plan.IsWindowTable(n) && p.hadInput(n)
 }
 
-// hasFormerWindows reports whether windows of another grid may be open, which only the same layout can tell.
+// hasFormerWindows reports whether windows with the bounds of an earlier grid may still be open. Only an operator with
+// the same state layout can recognize them.
 func hasFormerWindows(p past, n *dsl.Node) bool {
 	latest, recorded := p.recorded.Epoch.FormerGrids[p.last.StableName(n)]
 	open, known := p.last.EmittedBy(n)
@@ -106,7 +108,8 @@ func (c *conversion) former(n *dsl.Node) *dsl.Node {
 	return &node
 }
 
-// planConversion plans a conversion. It reports false if the operator is to be judged like any other that is unfit.
+// planConversion plans the conversion of an aggregate. It reports false if the operator is not converted, and the
+// caller must treat it like any other unfit operator. requested is set if the flags ask for a rebuild.
 func (r *rebuildPlanner) planConversion(ctx context.Context, s *OperatorState, requested bool) (bool, error) {
 	p, n := r.p, s.node
 	adds := len(s.conversion.added) > 0
@@ -119,7 +122,7 @@ func (r *rebuildPlanner) planConversion(ctx context.Context, s *OperatorState, r
 	if err != nil {
 		return false, err
 	}
-	if adds && s.Entries == 0 && !needsNulls && !mayHaveFinalWindows(p.past, n) { // no group and no held row goes without them
+	if adds && s.Entries == 0 && !needsNulls && !mayHaveFinalWindows(p.past, n) { // no group and no buffered row would lack the added calls
 		adds, s.conversion.added = false, nil
 	}
 	if (adds || requested) && !needsNulls && (s.Entries > 0 || plan.IsWindowTable(n)) {
@@ -127,7 +130,8 @@ func (r *rebuildPlanner) planConversion(ctx context.Context, s *OperatorState, r
 		if err != nil {
 			return false, err
 		}
-		// A conversion spares a sink that cannot be rebuilt in place, but must not give nulls where a rebuild gives values.
+		// Prefer a conversion if a sink cannot be rebuilt in place, unless the conversion would give nulls where a
+		// rebuild gives values.
 		spares := unreplaceableSink(p, p.plan.KeyedFrom(u.members...)) != nil && (!adds || replaysSameRows(p, n))
 		if u.blocked == "" && len(u.lost)+len(u.lacking) == 0 && !spares {
 			return false, nil
@@ -200,7 +204,7 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 	return p.Recorded.Epoch.UpstreamHashes[p.last.StableName(n)] != "" && p.past.staleReason(n) == "" && !lacksRows && !p.LostRows
 }
 
-// These say what becomes of a column that is added over a gap.
+// These texts tell the user what becomes of a column that is added when some input is gone.
 const (
 	withoutConsent = "groups that lack rows have null there, unless you add --accept-gap"
 	withConsent    = "a new column counts only the rows that are left; one that combines several functions is null in groups that lack rows"
@@ -242,7 +246,8 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s, after which %s; or %s", s.Operator, reads, outcome, p.keepStateRemedy())
 }
 
-// refuseDiscard keeps the run from replacing values that it could not give back to the previous file.
+// refuseDiscard refuses a run that would replace stored values which the previous version of the file could not compute
+// again.
 func refuseDiscard(p *planner, s *OperatorState) {
 	c := s.conversion
 	s.Fate, s.Refused = StateRebuilt, true
@@ -261,8 +266,8 @@ func refuseDiscard(p *planner, s *OperatorState) {
 		"to discard them, run with --rebuild-state %s --accept-gap to read %s, after which %s; or %s", s.Operator, reads, outcome, p.keepStateRemedy())
 }
 
-// explainOtherColumns says what the rebuild of an aggregate whose columns were edited does to those that it had. It
-// reports whether those that stay can change.
+// explainOtherColumns adds a note to the plan if rebuilding an aggregate with edited columns can also change the values
+// of its unedited columns. It reports whether it has added the note.
 func explainOtherColumns(p past, s *OperatorState) (noted bool) {
 	if s.conversion == nil {
 		return false
@@ -292,19 +297,20 @@ func (r *rebuildPlanner) convertedOrigins(n *dsl.Node) []*dsl.Node {
 }
 
 // followsColumns reports whether an operator is rebuilt without a flag of its own, because it holds rows of a table
-// whose columns were edited. Unless the table has one, that must read no input and lose nothing.
+// whose columns were edited. Unless a flag names that table or an operator downstream, the rebuild must read no input
+// and lose nothing.
 func (r *rebuildPlanner) followsColumns(s *OperatorState, u *rebuildUnit) bool {
 	if s.change != unfit || s.conversion != nil || len(r.convertedOrigins(s.node)) == 0 {
 		return false
 	}
-	if r.followsEditedColumns(s.node) && r.readerDecided(s.node) { // that reader asks for the replay
+	if r.followsEditedColumns(s.node) && r.readerDecided(s.node) { // the flag for the operator downstream asks for the replay
 		return true
 	}
 	return r.followsRequestedColumns(s.node) || r.p.past.existed(s.node) && len(u.reads())+len(u.lost) == 0
 }
 
-// adaptToColumns tells the sink of a table that its columns were edited. It reports whether the sink must get only
-// the open windows again: its final ones keep the columns that they were written with.
+// adaptToColumns updates c if the columns of the sink's table were edited. It reports whether the sink must get only
+// the open windows again: its final windows keep the columns that they were written with.
 func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reopens bool) {
 	i := slices.IndexFunc(operators, func(s OperatorState) bool { return s.node == c.table && s.converted })
 	follows := slices.Contains(p.reopening, c.table)
@@ -362,7 +368,7 @@ func (c *conversion) recordLoss(last *committed.Epoch, lack operator.Lack) {
 		until = c.highest
 	}
 	cause := strings.TrimSuffix("it was added later, and "+c.cause, ", and ")
-	if lack == operator.LacksNothing { // the date is not that of a gap
+	if lack == operator.LacksNothing { // the loss's date comes from the final windows, not from a gap
 		cause = "it was added later, when the earlier windows were final"
 	}
 	loss := last.NewLoss(n, cause, firstComplete(n, until))

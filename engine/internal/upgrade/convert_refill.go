@@ -14,9 +14,10 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A join of tables can store only the columns that are read; see operator.Narrower. If it needs others, as after an edit, it
-// is refilled: a backfill gives it the same rows with those columns, from state alone. Unlike a rebuild, that changes no
-// result. So it needs no flag, the operators and sinks behind it keep what they have, and so do its verdict and losses.
+// A join of tables can store only the columns that are read; see operator.Narrower. If it needs other columns, as after
+// an edit, it is refilled: a backfill gives it the same rows with those columns, from state alone. Unlike a rebuild, a
+// refill changes no result. So it needs no flag, the operators and sinks downstream keep what they have, and the join
+// keeps its verdict and its losses.
 
 // planRefill plans the refill of an operator whose layout differs only in its columns. It returns why that is
 // impossible, or "".
@@ -30,7 +31,7 @@ func planRefill(p *planner, s *OperatorState, layout *statestore.StateLayout) st
 		return "its state lacks columns that are read now, and its tables no longer keep all their rows"
 	}
 	for _, c := range graph.copies {
-		c.OnError.MaxRate = 0 // the rows that fail have failed before, among more rows
+		c.OnError.MaxRate = 0 // rows that fail now have failed before, when they were a smaller share
 	}
 	s.refill = graph
 	return ""
@@ -39,7 +40,8 @@ func planRefill(p *planner, s *OperatorState, layout *statestore.StateLayout) st
 // sameRows reports whether two layouts differ at most in the columns that a join stores.
 func sameRows(a, b string) bool { return operator.WholeLayout(a) == operator.WholeLayout(b) }
 
-// refillFeed decides an input of the join that is refilled. It keeps the rows that it has whole, whichever way they came.
+// refillFeed decides the feed of an input of the refilled join. If the join has stored all needed columns of that
+// input, it keeps those rows, even if the operators upstream were edited.
 func (in *inputs) refillFeed(input int) feed {
 	if own := in.stored(in.refilled, input, operator.TableRows, operator.StreamRows); own != nil {
 		return feed{supply: fromOwnState, rows: own}

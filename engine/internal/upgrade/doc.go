@@ -1,8 +1,8 @@
-// Package upgrade carries state and sinks over to a changed pipeline, and rewinds one.
+// Package upgrade carries state and sinks over to an edited pipeline, and rewinds a pipeline.
 //
-// Topics forget their input, so state and sinks are soon the only copy of most results. The rule is that deleting
-// input that has been read changes no result. A gap is input that has fed an operator, and that a backfill would
-// not get again. The backfill is complete if no gap reaches an open window; state without windows needs every row.
+// Topics delete old input, so state and sinks are soon the only copy of most results. Deleting input that has been
+// read must change no result. So a planner, which only reads, first finds out what a backfill would lack, and then
+// decides for each operator:
 //
 //	the operator                    no flag        --rebuild-state, complete   --rebuild-state, with a gap
 //	------------------------------  -------------  --------------------------  ----------------------------------
@@ -27,24 +27,46 @@
 //	was removed, or its input was   refused        refused                     refused
 //	  moved back
 //
-// In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is
-// judged together with those that hold rows of its table. No flag deletes or rewrites a final window that is not
-// complete. A conversion keeps the state of every call that stays, and every final result; see convert_plan.go.
-// A gap also counts if it reaches only the values that an edit replaces; see gaps_discarded_values.go.
-// An operator that forgets the final windows of its tables counts as windowed; see gaps_forgotten_results.go. The parts of a query
-// are judged more strictly, and a rebuild discards those that it no longer has; see plan_query_parts.go.
+// In place of a refusal, --drop-state discards what the operator has from streams, with a loss. An operator is decided
+// together with the operators that hold rows of its table. No flag deletes or rewrites an incomplete final window.
 //
-// A conversion copies an aggregate's state into the layout of its edited calls. A refill gives a join of tables
-// the columns that an edit reads, from the state of those tables. A plan reports both as "migrated". A late call
-// is an aggregate function that was added after input had been deleted. A target position is where a rewind
-// leaves a split. The switch is the commit from which new state replaces the old.
+// # Terms
 //
-// A plan takes four steps:
+// A backfill computes state again, from other state and a replay of the input. A gap is input that has fed an operator,
+// and that a backfill would not get again. A backfill is complete if no gap reaches an open window; state without
+// windows needs every row. A loss records what state lacks. A final window that a gap reaches is spared: sinks keep it.
 //
-//  1. What has changed: plan_changes.go, from what changelog_scan.go finds in the changelog and connector_verdicts.go outside.
-//  2. Where each input's rows come from: backfill_inputs.go; backfill_graph.go connects them.
-//  3. Which gaps that has: gaps_sources.go for each source, gaps.go for each operator.
-//  4. What becomes of each operator and sink: rebuild_plan.go, rebuild_drop_state.go and refresh_plan.go; for a rewind, rewind_plan.go.
+// A conversion copies an aggregate's state into the layout of its edited calls, or aggregate functions. A late call
+// was added after input had been deleted. A refill gives a join of tables other columns, from those tables' state.
+// A plan reports conversions and refills as "migrated". A refresh writes a table to its sink again. A target position
+// is where a rewind leaves a split. The switch is the commit from which new state replaces the old.
 //
-// It only reads. rebuild.go, convert.go, convert_refill.go, refresh.go and rewind.go carry it out.
+// # Goroutines
+//
+// The caller's goroutine owns the planner and the [Work]. It waits for the goroutines that verify connectors, convert
+// each task's state, and run a backfill's temporary shard.
+//
+// # Files
+//
+//	upgrade.go       the entry points, and the Work that a worker must do
+//	plan*.go         the planner; plan_changes.go finds what has changed
+//	connector_*.go   sources and sinks whose external system or stored input has changed
+//	backfill*.go     where each input's rows come from, the resulting graph, and running it
+//	gaps*.go         what each source cannot replay, and which operators that reaches
+//	rebuild*.go      rebuilding or dropping state; rebuild_plan.go implements the table above
+//	convert*.go      conversions, late calls and refills
+//	refresh*.go      refreshes, and deleting a sink's obsolete keys
+//	rewind*.go       a rewind, alone or with downstream pipelines
+//	changelog_*.go   scanning the changelog, the switch, and deleting unused state
+//
+// Four files refine the table. A conversion keeps every call that stays, and every final result (convert_plan.go).
+// A gap also counts if it reaches only values that an edit replaces (gaps_discarded_values.go). An operator that forgets
+// final windows counts as windowed (gaps_forgotten_results.go). The parts of an SQL query follow stricter rules
+// (plan_query_parts.go).
+//
+// # Tests
+//
+// plan_test.go and backfill_graph_test.go test decisions. Most tests run whole pipelines in package engine, such as
+// rebuild_test.go, columns_test.go, refresh_test.go and rewindchain_test.go. Package engine/internal/lifecycle checks
+// random edits and rewinds against a model.
 package upgrade

@@ -17,21 +17,22 @@ import (
 
 // gap is input that has fed an operator, and that a backfill would not get. MaxTime stands for an unknown time.
 type gap struct {
-	cause  string // a clause
-	remedy string // what closes it, or ""
-	end    int64  // the highest event time in its rows
-	// reaches is the highest event time of the rows that it affects, at the node where it was found.
+	cause  string // a clause for messages
+	remedy string // what the user can do to close the gap, or ""
+	end    int64  // the highest event time of the missing rows
+	// reaches is the highest event time of the rows that the gap affects, at the node where it was found. It can exceed
+	// end, since a missing row affects its whole window.
 	reaches int64
 
-	unreadable  bool // the backfill cannot even read its source
-	byRetention bool // retention has left it
+	unreadable  bool // the backfill cannot read the source at all
+	byRetention bool // retention has deleted the rows
 	atOrigin    bool // it is unknown where the pipeline began
-	ofVersions  bool // it is old versions of a table's rows, whose present ones are there
-	ofTable     bool // it is in the table of a join with a stream
-	keptRows    bool // rows from the state stand in for it
-	givenUp     bool // the operator's state lacks it already
+	ofVersions  bool // only old versions of a table's rows are missing
+	ofTable     bool // the rows are missing from the table of a join with a stream
+	keptRows    bool // rows from the operator's state replace the missing input
+	givenUp     bool // the operator's state already lacks this input
 
-	ofFormerWindows bool // only the state that is replaced needs its rows
+	ofFormerWindows bool // only the state that is replaced needs the missing rows
 }
 
 func newGap(cause string, end int64) gap { return gap{cause: cause, end: end, reaches: end} }
@@ -54,7 +55,7 @@ func describeGaps(gaps []gap) string {
 	return strings.Join(texts, ", and ")
 }
 
-// reachOf returns the highest event time that any of some gaps reaches.
+// reachOf returns the highest event time that any of the gaps reaches.
 func reachOf(gaps []gap) int64 {
 	t := columnar.MinTime
 	for _, g := range gaps {
@@ -67,8 +68,8 @@ func reachOf(gaps []gap) int64 {
 type gapFinder struct {
 	past    past
 	graph   *backfillGraph
-	replays map[*dsl.Node]*replay // of the graph's sources
-	found   map[*dsl.Node][]gap   // by node of the graph, those in its input
+	replays map[*dsl.Node]*replay // for each source of the graph
+	found   map[*dsl.Node][]gap   // caches inputGaps
 }
 
 // inputGaps returns the gaps in the input of a node of the graph.
@@ -117,7 +118,7 @@ func (f *gapFinder) inputGaps(node *dsl.Node) []gap {
 	return gaps
 }
 
-// edgeGaps returns the gaps in the rows edgeGaps an edge of the graph.
+// edgeGaps returns the gaps in the rows that an edge of the graph carries.
 func (f *gapFinder) edgeGaps(e dsl.Edge) (gaps []gap) {
 	node := e.From
 	switch {
@@ -128,7 +129,7 @@ func (f *gapFinder) edgeGaps(e dsl.Edge) (gaps []gap) {
 		return gaps
 	case node.Kind == dsl.Source && f.replays[node] != nil:
 		return f.replays[node].gaps
-	case node.Kind == dsl.Source: // it stands for state
+	case node.Kind == dsl.Source: // an added source, whose rows come from state
 		return nil
 	case plan.EmitsChanges(node):
 		lost := newGap(fmt.Sprintf("nothing records the changes that %s has emitted", node.Name), f.past.highestEventTime(f.graph.original(node)))
@@ -140,7 +141,7 @@ func (f *gapFinder) edgeGaps(e dsl.Edge) (gaps []gap) {
 	}
 	for _, g := range f.inputGaps(node) {
 		g.reaches = min(lastAffected(node, g.reaches), f.lastReplayed(f.graph.original(node)))
-		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // its final results had the rows
+		g.ofTable, g.givenUp = false, g.givenUp && !plan.Windowed(node) // the final results of a window did include the rows
 		gaps = append(gaps, g)
 	}
 	return append(gaps, f.earlierVersionGaps(f.graph.original(node))...)
@@ -155,8 +156,8 @@ func (f *gapFinder) earlierVersionGaps(n *dsl.Node) []gap {
 	return []gap{newGap(fmt.Sprintf("the final windows of %s are those of an earlier version", n.Name), eventtime.Sub(at, 1))}
 }
 
-// contradictsReaders reports whether the sink of a listed table would get other final windows from a replay than the
-// table's readers have had.
+// contradictsReaders reports whether a replay would give the sink of a listed table final windows that differ from the
+// windows which the operators reading that table have received.
 func (f *gapFinder) contradictsReaders(table *dsl.Node) bool {
 	return slices.Contains(f.graph.listed, table) && f.earlierVersionGaps(table) != nil && len(holdersOf(f.past.plan, table)) > 1
 }
@@ -174,7 +175,7 @@ func (f *gapFinder) lastReplayed(n *dsl.Node) int64 {
 	return plan.TimingOf(n).FirstStart(at) - 1
 }
 
-// isReplayed reports whether some edges have a source upstream that is read again.
+// isReplayed reports whether any of the edges has a source upstream that is read again.
 func (f *gapFinder) isReplayed(edges ...dsl.Edge) bool {
 	return slices.ContainsFunc(edges, func(e dsl.Edge) bool {
 		return e.From == nil || slices.ContainsFunc(append(plan.SourcesOf(e.From), e.From), func(n *dsl.Node) bool { return f.replays[n] != nil })
@@ -278,7 +279,7 @@ func firstComplete(n *dsl.Node, t int64) int64 {
 // operator accepts.
 func (g gap) harms(n *dsl.Node, open int64) bool {
 	switch {
-	case !rowsAffectLaterResults(n): // it keeps only its table
+	case !rowsAffectLaterResults(n): // the operator stores no stream rows, only its table
 		return g.ofTable
 	case g.reaches == columnar.MinTime:
 		return g.unreadable

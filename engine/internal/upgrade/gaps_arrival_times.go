@@ -16,8 +16,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// findArrivals gives each partition its journal, if the pipeline records the source's times of arrival. It leaves out
-// times that lie ahead of the pipeline's, which has then been set back.
+// A source can use each row's time of arrival as its event time. A replay gives the same results only if it repeats
+// those times, which the pipeline can record in a journal for each partition. Missing times are a gap.
+
+// findArrivals loads the journal of each partition, if the pipeline records the source's times of arrival. It ignores a
+// journal whose last time is ahead of both the clock and the partition's watermark, since the pipeline's time has then
+// been set back.
 func (all *replays) findArrivals(ctx context.Context, n *dsl.Node, r *replay, read []client.TopicPartition) error {
 	if !all.plan.RecordsArrivals(n) {
 		return nil
@@ -54,9 +58,9 @@ func (b *backfillPlan) findJournals() map[string]map[string]*arrivals.Journal {
 	return all
 }
 
-// arrivalGaps returns a gap for each stream on some edges whose time of arrival decides an operator's results, and cannot
-// be repeated. A table source may be read again all the same: its rows then count as new, and none adds to another.
-// That needs consent if a column shows their time.
+// arrivalGaps returns a gap for each source behind the edges whose times of arrival decide the operator's results and
+// cannot be repeated. A table source may still be read again: its rows then count as new, and no row is added to
+// another. It has a gap only if a column of the operator shows the time of arrival.
 func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
 	for _, source := range f.graph.sources() {
 		feeds := slices.ContainsFunc(edges, func(e dsl.Edge) bool {
@@ -84,7 +88,8 @@ func arrivalGap(p *plan.Plan, source *dsl.Node, end int64) gap {
 	return newGap(fmt.Sprintf("nothing records when the rows of source %s arrived", source.Name), end)
 }
 
-// repeatArrivals makes the workers repeat a partition's journal from its target position on, if the journal has all of those times.
+// repeatArrivals makes the workers repeat a partition's recorded times of arrival from offset on, if the journal has
+// the times of all records that they read again.
 func (c *targetPosition) repeatArrivals(p partitionReplay, offset int64) {
 	if p.arrivals != nil && p.arrivals.Covers(offset, max(p.end, offset+1)) {
 		c.arrivals, c.tp = p.arrivals, p.tp
@@ -97,7 +102,7 @@ func (c *targetPosition) nextArrival() int64 {
 	return c.arrivals.TimeOf(offset)
 }
 
-// checkArrivalTimes asks for consent if a source's rows would be read again with another time of arrival.
+// checkArrivalTimes requires --accept-gap if a source's rows would be read again with another time of arrival.
 func (r *rewind) checkArrivalTimes(n *dsl.Node) {
 	positions := r.positionsOf(n)
 	isStamped := func(sink *dsl.Node) bool { return sink.Kind == dsl.Sink && slices.Contains(sink.StampedBy, n.Name) }

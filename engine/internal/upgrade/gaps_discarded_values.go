@@ -19,19 +19,20 @@ import (
 )
 
 // Gaps show what new state would lack. An edit can also discard values that the new state does not need, and that the
-// previous file could not compute again. If something takes their place, that needs consent:
+// previous file could not compute again. If other values take their place, the edit needs --accept-gap:
 //
-//   - a call of an aggregate is changed, or a column of stored rows goes while another comes;
+//   - a call of an aggregate is changed, or one column of stored rows is removed and another added;
 //   - a total, a session or a long window becomes a window that needs less input;
 //   - a query loses a part that has such state.
 //
-// A column that is only removed needs none, but the plan and the run name it.
+// A column that is only removed needs no flag, but the plan and the run name it.
 
-// discard is the calls that an aggregate no longer has.
+// discard describes the calls that an edit has removed from an aggregate.
 type discard struct {
 	text string // a clause; empty if all calls stay
-	// replaced is set if another call takes the place of one: it has that one's column, or its function. Where the
-	// names of the columns are unknown, any added call may, and so may any other if a query keeps all its columns.
+	// replaced is set if another call takes the place of a removed call: it has the same column name, or the same
+	// function. If the names of the columns are unknown, any added call counts as a replacement. So does any remaining
+	// call, if a query keeps all its columns.
 	replaced bool
 }
 
@@ -69,7 +70,7 @@ func discardOf(p past, c *conversion) discard {
 	return d
 }
 
-// warnOfDiscards names the calls that go, unless all of an operator's state does.
+// warnOfDiscards adds a warning about removed calls to each plan, unless the operator's whole state is lost.
 func warnOfDiscards(all []OperatorState) {
 	for i := range all {
 		if s := &all[i]; s.discard.text != "" && s.Fate != StateLost {
@@ -79,8 +80,8 @@ func warnOfDiscards(all []OperatorState) {
 	}
 }
 
-// replacesStoredColumns reports whether an operator keeps its stored rows for want of input, but without a column
-// whose place another takes, there or in an aggregate behind it.
+// replacesStoredColumns reports whether an operator keeps its stored rows because input is gone, but loses a stored
+// column that another column replaces, either in this operator or in an aggregate downstream.
 func (r *rebuildPlanner) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bool {
 	replacesCalls := slices.ContainsFunc(r.p.plan.KeyedFrom(n), func(behind *dsl.Node) bool { return r.states[behind].discard.replaced })
 	return slices.ContainsFunc(g.feeds[n], func(f feed) bool {
@@ -88,7 +89,8 @@ func (r *rebuildPlanner) replacesStoredColumns(g *backfillGraph, n *dsl.Node) bo
 	})
 }
 
-// gapsOfFormerWindows returns the gaps that reach the stored state of an operator, and not that of its new windows.
+// gapsOfFormerWindows returns the gaps that reach an operator's stored state, but not the windows that it has after the
+// edit. A rebuild would then be complete, yet discard results that cannot be computed again.
 func (r *rebuildPlanner) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps []gap) {
 	s := r.states[n]
 	if s.Entries == 0 || r.p.stored[s.stableName].layout == nil || !plan.Windowed(n) && !HasCalls(n) && !plan.FiltersByClock(n) {
@@ -108,8 +110,9 @@ func (r *rebuildPlanner) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps
 	return gaps
 }
 
-// formerlyNeeded returns the earliest event time of the input that state of a layout depends on, or MaxTime if
-// the operator still needs as much. open is the earliest time that it accepts.
+// formerlyNeeded returns the earliest event time of the input on which stored state with the given layout depends. It
+// returns MaxTime if the edited operator still needs as much input. open is the earliest event time that the operator
+// accepts.
 func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 	if layout == n.Op.StateLayout {
 		return columnar.MaxTime
@@ -138,8 +141,8 @@ func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 // layoutWindow finds the kind and the length of a window in a state layout, which is the same text in every release.
 var layoutWindow = regexp.MustCompile(`^join \{|\} (?:tumbling|windows of the input|next |(?:hopping|cumulative|last) (\S+))`)
 
-// reachOfLayout returns how long before the earliest time that its operator accepts the rows of some state can be.
-// bounded is false if they can have any age.
+// reachOfLayout returns the greatest age of the rows in state with the given layout, in microseconds before the
+// earliest event time that the operator accepts. bounded is false if the rows can have any age.
 func reachOfLayout(layout string) (reach int64, bounded bool) {
 	found := layoutWindow.FindStringSubmatch(layout)
 	if found == nil || found[1] == "" {
@@ -156,8 +159,9 @@ func reachOfLayout(layout string) (reach int64, bounded bool) {
 	return grid.Longest(), true
 }
 
-// isOnlyCopy reports whether a part that its query no longer has needs all rows of its streams, and some may be gone.
-// Nothing records which sources it has read, so all count.
+// isOnlyCopy reports whether the state of a removed part of a query may be the only copy of results: the part needs all
+// rows of its streams, and some rows may be gone. Nothing records which sources the part has read, so all sources
+// count.
 func (r *rebuildPlanner) isOnlyCopy(ctx context.Context, s *OperatorState) (bool, error) {
 	p := r.p
 	recorded, layout := p.Recorded.Epoch.Fingerprints, p.stored[s.stableName].layout

@@ -12,28 +12,31 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// An operator that forgets final windows (see dsl.ByWindow) is a table of windows like the aggregate before it: its
-// open windows come from its state, its final ones from a replay, and those that a gap reaches are spared. In addition:
+// An operator that forgets final windows (see dsl.ByWindow) is a table of windows like the aggregate upstream: its
+// open windows come from its state, and its final windows from a replay. Final windows that a gap reaches are spared,
+// which means that its sinks keep them as they are. In addition:
 //
 //  1. Its state can still hold parts of final windows, which no scan may show.
 //  2. Its open windows can be computed from tables alone. A backfill does only that if the columns of a table were
-//     edited, since final results keep theirs, or if a replay would not give what the state has.
+//     edited, since final results keep their columns, or if a replay would not give what the state has.
 //  3. If an edit makes it keep all windows, it is rebuilt first. What it then lacks is a loss.
 
 const hasForgotten = "it has forgotten its final windows, and must now keep them"
 
-// needsForgottenWindows reports whether an operator has forgotten windows that it keeps in the present file.
+// needsForgottenWindows reports whether an operator has forgotten final windows that it must keep under the present
+// file.
 func (p past) needsForgottenWindows(n *dsl.Node) bool {
 	return p.last.HasForgotten(n) && !plan.Forgets(n)
 }
 
-// readerDecided reports whether a flag names an operator downstream of n, which then needs none of its own.
+// readerDecided reports whether --rebuild-state or --drop-state names an operator downstream of n, so that n needs no
+// flag of its own.
 func (r *rebuildPlanner) readerDecided(n *dsl.Node) bool {
 	named := func(reader *dsl.Node) bool { return r.p.policy.rebuilds(reader.Name) || r.p.policy.drops(reader.Name) }
 	return !r.p.policy.drops(n.Name) && slices.ContainsFunc(r.p.plan.KeyedFrom(n), named)
 }
 
-// lacksFinals reports whether an operator is keyed by the window, and its state need not have the final ones.
+// lacksFinals reports whether an operator is keyed by the window, and its state may lack final windows.
 func (p past) lacksFinals(n *dsl.Node) bool {
 	return plan.Forgets(n) || n.ByWindow != nil && p.last.HasForgotten(n)
 }
@@ -52,7 +55,7 @@ func firstOpen(last *committed.Epoch, n *dsl.Node) int64 {
 	return plan.WindowStart(n, at)
 }
 
-// leastOfWindows returns the least time of the aggregates before an operator with dsl.ByWindow.
+// leastOfWindows returns the least value of timeOf among the window aggregates that feed an operator with dsl.ByWindow.
 func leastOfWindows(n *dsl.Node, timeOf func(*dsl.Node) int64) int64 {
 	least := columnar.MaxTime
 	for _, w := range n.ByWindow.Windows {
@@ -61,14 +64,16 @@ func leastOfWindows(n *dsl.Node, timeOf func(*dsl.Node) int64) int64 {
 	return least
 }
 
-// setReopening sets planner.reopening for a rebuild. An operator needs its final windows if they change, or for a new reader.
+// setReopening sets planner.reopening to the rebuilt operators that need only their open windows. An operator also
+// needs its final windows if they change, or if another rebuilt operator reads them.
 func (r *rebuildPlanner) setReopening(rebuilt []*dsl.Node) {
 	others := slices.DeleteFunc(slices.Clone(rebuilt), func(n *dsl.Node) bool { return n.Op.Regroups || r.followsEditedColumns(n) })
 	upstream, downstream := plan.Feeding(r.p.plan.Graph, others...), plan.DownstreamOf(r.p.plan.Graph, others...)
 	r.p.reopening = slices.DeleteFunc(without(rebuilt, others), func(n *dsl.Node) bool { return n.Op.Regroups || upstream[n] || downstream[n] })
 }
 
-// followsEditedColumns reports whether an operator forgets, and only an edit of columns upstream asks for its rebuild.
+// followsEditedColumns reports whether an operator forgets final windows, and is rebuilt only because columns upstream
+// were edited.
 func (r *rebuildPlanner) followsEditedColumns(n *dsl.Node) bool {
 	if !plan.Forgets(n) || !r.p.past.existed(n) || slices.Contains(r.p.asked.Rebuild, n.Name) {
 		return false
@@ -77,13 +82,14 @@ func (r *rebuildPlanner) followsEditedColumns(n *dsl.Node) bool {
 		s := r.states[up]
 		return s != nil && s.converted && len(s.conversion.added) > 0
 	}
-	if HasCalls(n) && slices.ContainsFunc(plan.UpstreamOf(r.p.plan.Graph, []*dsl.Node{n}), addsCalls) { // it does not inherit their loss
+	if HasCalls(n) && slices.ContainsFunc(plan.UpstreamOf(r.p.plan.Graph, []*dsl.Node{n}), addsCalls) { // it would not inherit the loss of the added calls
 		return false
 	}
 	return slices.ContainsFunc(plan.Origins(n), func(table *dsl.Node) bool { return r.states[table].converted || r.followsEditedColumns(table) })
 }
 
-// sweepsOpenWindows reports whether a sink loses the keys of open windows that its table lacks, when it gets those again.
+// sweepsOpenWindows reports whether a refresh of a sink's open windows also deletes from the target the keys of open
+// windows that the table lacks.
 func sweepsOpenWindows(p *plan.Plan, sink *dsl.Node) bool {
 	column, _ := sink.WindowKey()
 	return plan.Forgets(plan.PathTo(sink.Inputs[0][0]).Origin) && p.ListsOwnKeys(sink) && column != ""
@@ -105,7 +111,8 @@ func (f *gapFinder) openOnlyGap(n *dsl.Node) gap {
 	return newGap(fmt.Sprintf("%s does not keep its final windows", n.Name), eventtime.Sub(open, 1))
 }
 
-// onlyFinals returns the plan of an operator that forgets, for a copy that takes only the windows before a time.
+// onlyFinals returns the plan for a copy of an operator that forgets final windows. The copy processes only the rows of
+// windows before the given time.
 func onlyFinals(n *dsl.Node, before int64) *operators.Plan {
 	c := *n.Op
 	c.Combine = nil
@@ -119,6 +126,7 @@ func onlyFinals(n *dsl.Node, before int64) *operators.Plan {
 	return &c
 }
 
+// finalsFilter passes to an operator only the rows whose window lies before a time.
 type finalsFilter struct {
 	operators.Operator
 	operators.EpochFlusher

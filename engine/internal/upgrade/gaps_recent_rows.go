@@ -10,18 +10,20 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// A filter by the clock needs only the rows that the clock has not passed, and dedup only those that can still suppress
-// one. An older gap costs them nothing.
+// Two kinds of operator need only recent input, so an older gap does not harm them. A filter by the clock, whose
+// condition uses now(), needs only the rows that the clock has not passed. dedup needs only the rows that can still
+// suppress a duplicate.
 //
-// If a gap does reach the rows that a filter holds, it keeps them, and a column that they lack is null in them. That
-// changes the column's type, so it is planned and recorded like a late call; see convert_late_calls.go.
+// If a gap does reach the rows that such a filter holds, the filter keeps its stored rows, and a column that they lack
+// is null in them. That changes the column's type, so the column is planned and recorded like a late call; see
+// convert_late_calls.go.
 
-// firstKept is plan.FirstKept at the present time, by which a backfill judges its rows.
+// firstKept returns plan.FirstKept for the present time, which is the time by which a backfill filters its rows.
 func firstKept(n *dsl.Node, layout string) int64 {
 	return plan.FirstKept(n, layout, time.Now().UnixMicro())
 }
 
-// suppressesFor returns the time in which a row of dedup suppresses others, and 0 for any other operator.
+// suppressesFor returns for how many microseconds a row of dedup suppresses duplicates, and 0 for any other operator.
 func suppressesFor(n *dsl.Node) int64 {
 	if d, ok := plan.As[operator.Deduplicator](n); ok {
 		return d.Within()
@@ -50,7 +52,8 @@ func (u *rebuildUnit) describeInput(s *OperatorState) string {
 	return describeReads(s.Reads)
 }
 
-// lackedColumns returns the columns for want of which a filter by the clock cannot keep its rows over a gap.
+// lackedColumns returns the columns that keep a filter by the clock from using its stored rows in place of missing
+// input: those rows lack the columns, and the columns do not allow null yet.
 func (u *rebuildUnit) lackedColumns(n *dsl.Node) (names []string) {
 	layout, hasState := u.graph.layouts[n]
 	if !plan.FiltersByClock(n) || !hasState || len(u.lost) == 0 || u.replaysKeptRows(n) || !u.graph.replaysStream(n) {
@@ -73,8 +76,8 @@ func (u *rebuildUnit) lackedColumns(n *dsl.Node) (names []string) {
 	return names
 }
 
-// addLateColumns adds the late columns of a filter by the clock, unless something behind it does not allow null there.
-// The filter is then built from what is left.
+// addLateColumns records columns of a filter by the clock as late, so that they allow null. It reports false if a node
+// downstream does not accept null there. The filter is then built from the input that is left.
 func (all LateCalls) addLateColumns(g *dsl.Graph, n *dsl.Node, columns []string) (added bool) {
 	trial := maps.Clone(all)
 	trial[n.Name] = maps.Clone(all[n.Name])

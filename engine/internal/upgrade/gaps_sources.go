@@ -20,6 +20,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// This file asks each source which of the rows that the pipeline has read it can replay. Whatever is missing becomes a
+// gap, which gaps.go follows through the graph.
+
 // Reread describes the part of a source that a rebuild reads again.
 type Reread struct {
 	Source string    `json:"source"`
@@ -29,7 +32,7 @@ type Reread struct {
 	Deleted int64 `json:"deleted"`
 	// Missing names the files that held the deleted rows.
 	Missing []string `json:"missing,omitempty"`
-	// Changed is set for a reference file that is no longer the one that the pipeline has read.
+	// Changed is set for a reference file that has changed since the pipeline read it.
 	Changed bool `json:"changed,omitempty"`
 
 	ahead bool // see connectors.SourcePlan.ReplaysAhead
@@ -59,16 +62,17 @@ func rows(n int64) string {
 	return fmt.Sprintf("%d rows", n)
 }
 
-// replay is what a source can give again of the rows that the pipeline has read.
+// replay describes which of the rows that the pipeline has read a source can supply again.
 type replay struct {
 	Reread
 	gaps       []gap
-	partitions []partitionReplay // of a topic
-	watermark  int64             // the least of the splits that it still lists
-	// retired is the rows in splits that it no longer lists, which only a backfill reads; nil if there are none.
+	partitions []partitionReplay // empty unless the source reads a topic
+	watermark  int64             // the lowest watermark of the splits that the source still lists
+	// retired is the gap for rows in splits that the source no longer lists, or nil. A backfill can read such splits,
+	// but a worker does not open them again.
 	retired     *gap
 	retiredRows int64
-	// unlisted holds the positions of those splits, and of the ones with missing rows.
+	// unlisted holds the positions of the retired splits, and of the splits with missing rows.
 	unlisted map[string][]byte
 	// repeatsArrivals is set if the journals of its partitions have the times of all records that are left.
 	repeatsArrivals bool
@@ -90,7 +94,7 @@ func (p *partitionReplay) first() int64 { return min(max(p.origin, p.logStart), 
 
 func (p *partitionReplay) trimmed() bool { return p.origin < p.first() }
 
-// replays asks sources what they can give again, each once.
+// replays asks sources what they can replay, and caches each source's answer.
 type replays struct {
 	plannerEnv
 	recorded *committed.Recorded
@@ -124,7 +128,7 @@ func (all *replays) of(ctx context.Context, n *dsl.Node) (*replay, error) {
 		return nil, fmt.Errorf("source %s: %w", n.Name, err)
 	}
 	for i, g := range r.gaps {
-		if all.plan.IsTableSource(n) && !g.ofVersions { // its oldest row can be the valid one
+		if all.plan.IsTableSource(n) && !g.ofVersions { // even a table's oldest row can still be valid
 			r.gaps[i].reaches = columnar.MaxTime
 		}
 	}
@@ -225,7 +229,8 @@ func highestAt(source *dsl.Node, at committed.SplitState) int64 {
 	return committed.HighestAt(at.WatermarkOrMin(), new(source.EventTime.OutOfOrder.Microseconds()))
 }
 
-// inspectTopic is inspect for a topic. A replay begins at the origin, so `start: latest` is no gap.
+// inspectTopic is inspect for a topic. A replay begins at the origin, the offset at which the pipeline first began to
+// read a partition. So `start: latest` leaves no gap.
 func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connectors.Source, listed []connectors.Split, r *replay) error {
 	var read []client.TopicPartition
 	for _, s := range listed {
@@ -270,7 +275,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 	return all.findArrivals(ctx, n, r, read)
 }
 
-// findOrigin sets p.origin, and reports whether it is known. Early releases recorded none.
+// findOrigin sets p.origin, and reports whether the origin is known. Early releases did not record it.
 func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p *partitionReplay) (known bool, err error) {
 	origin, recorded := all.last.Origin(p.tp)
 	p.origin = origin.First
@@ -285,7 +290,8 @@ func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p 
 	return !moves, err
 }
 
-// findHoles looks for what compaction has removed. The record that has replaced a table's row may be unread.
+// findHoles looks for offsets that compaction has removed. For a table it also looks beyond the committed position,
+// since the record that has replaced a row may be unread.
 func (all *replays) findHoles(ctx context.Context, n *dsl.Node, p *partitionReplay) (committed.Holes, error) {
 	if !all.plan.NeedsReplacedRecords(n) {
 		return committed.Holes{}, nil
@@ -303,7 +309,7 @@ func (all *replays) findHoles(ctx context.Context, n *dsl.Node, p *partitionRepl
 	return holes, err
 }
 
-// timeIndex tells the event times in a topic's offsets; see committed.Epoch.HighestBefore.
+// timeIndex maps a topic's offsets to event times; see committed.Epoch.HighestBefore.
 type timeIndex interface {
 	HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool)
 }
@@ -322,7 +328,7 @@ func (p *partitionReplay) compaction(n *dsl.Node, table bool, index timeIndex) *
 		return p.ahead
 	}
 	c := &committed.Compaction{Until: p.end, Highest: p.highestBefore(n, p.holes.End, index)}
-	if table { // a version was valid until the record that has replaced it
+	if table { // a version of a row was valid until the record that replaced it
 		c.Highest = p.holes.LatestMs * 1000
 		if n.EventTime != nil {
 			c.Highest = max(c.Highest, p.highestBefore(n, p.end, index))
@@ -364,8 +370,8 @@ func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index time
 	return gaps
 }
 
-// checkRead takes the result of a backfill. It also fails if the sources have lost more since they were asked. A
-// reader notices that itself only if retention has passed it.
+// checkRead returns err, the result of a backfill. It also fails if the sources have lost more input since the backfill
+// was planned. A reader notices such a loss by itself only if retention has passed its position.
 func (all *replays) checkRead(ctx context.Context, graph *backfillGraph, err error) error {
 	if errors.Is(err, connectors.ErrOutOfRange) {
 		return fmt.Errorf("%w: %v", errInputLost, err)
@@ -391,7 +397,7 @@ func (all *replays) checkRead(ctx context.Context, graph *backfillGraph, err err
 	return nil
 }
 
-// errInputLost makes a run plan again.
+// errInputLost is a transient error, so the run plans again.
 var errInputLost = fmt.Errorf("%w: input was deleted while it was read again, so the old state stays", connectors.ErrTransient)
 
 // someOf joins the first few of a list, which may name hundreds of partitions or files.

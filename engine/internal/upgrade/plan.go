@@ -16,13 +16,13 @@ import (
 type planner struct {
 	*committed.RecoveryScan
 	plannerEnv
-	policy  *StatePolicy // with the parts of the queries that it names
-	asked   *StatePolicy // as given
+	policy  *StatePolicy // asked, plus the parts of the queries that it names
+	asked   *StatePolicy // as the user gave it
 	past    past
 	replays *replays
 
-	advises    bool // it also says what a rebuild that nobody has asked for would do
-	afterSteps bool // it plans for the time when no operator has steps left
+	advises    bool // the plan also suggests rebuilds that no flag asks for
+	afterSteps bool // plan as if no operator had steps left; see plan_unfinished_steps.go
 
 	link *Link // nil unless it plans the rewind of a chain
 
@@ -36,9 +36,9 @@ type planner struct {
 	reopening []*dsl.Node
 
 	// Set by verify:
-	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale
-	dismissed  map[*dsl.Node]string             // the doubts that the other side still shows, and the policy ends
-	unverified []string                         // a sentence for each that could not be asked
+	verdicts   map[*dsl.Node]connectors.Verdict // for each stale source and sink
+	dismissed  map[*dsl.Node]string             // the doubts that --accept-gap ends, as the external system shows them
+	unverified []string                         // a warning for each external system that could not be asked
 }
 
 // plannerEnv is what a planner reads of a shard.
@@ -50,7 +50,7 @@ type plannerEnv struct {
 	logger      *slog.Logger
 	atLeastOnce bool
 	sources     map[*dsl.Node]connectors.Source // empty if the pipeline is not open
-	connector   func(*dsl.Node) connectors.Env  // to open one
+	connector   func(*dsl.Node) connectors.Env  // returns the environment in which to open a source or sink
 }
 
 func plannerOf(env plannerEnv, found *committed.RecoveryScan, policy *StatePolicy) *planner {
@@ -94,8 +94,8 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 	return slices.Concat(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes, p.planCopies()), err
 }
 
-// rebuildRequested reports whether the policy asks to rebuild an operator, should it need that. After an interrupted
-// rebuild the request stands.
+// rebuildRequested reports whether the policy asks to rebuild an operator if it needs a rebuild. A rebuild that was
+// interrupted still counts as requested.
 func (p *planner) rebuildRequested(n *dsl.Node) bool {
 	if slices.Contains(p.policy.Drop, n.Name) {
 		return false
@@ -106,8 +106,9 @@ func (p *planner) rebuildRequested(n *dsl.Node) bool {
 	return p.policy.rebuilds(n.Name) || (p.past.interrupted(n) || p.includedBehind(n)) && !p.policy.drops(n.Name)
 }
 
-// includedBehind reports whether the policy names an operator behind n whose rebuild would be wrong without
-// that of n. A reader of tables follows them, stale or not, unless it is stale itself.
+// includedBehind reports whether --rebuild-state names an operator downstream of n whose rebuild would be wrong unless
+// n is rebuilt too. An operator that reads only tables follows those tables even if they are stale, so it includes n
+// only if it is stale itself, or if n's buffered rows lack a column.
 func (p *planner) includedBehind(n *dsl.Node) bool {
 	lacks := p.lacks[n] != nil
 	if len(p.policy.Rebuild) == 0 || !lacks && !p.past.hasVerdict(n) {
@@ -121,7 +122,7 @@ func (p *planner) includedBehind(n *dsl.Node) bool {
 // changelogLost reports whether the changelog has lost records that no checkpoint has.
 func (p *planner) changelogLost() bool { return len(p.Changelog.Lost) > 0 && !p.Changelog.Covered }
 
-// keepStateRemedy returns the way to keep unusable state as it is.
+// keepStateRemedy returns advice on how the user can keep state that this run cannot use.
 func (p *planner) keepStateRemedy() string {
 	if p.changelogLost() {
 		return "start a worker whose state directory has a checkpoint from after the lost records"

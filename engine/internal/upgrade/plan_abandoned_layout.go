@@ -11,10 +11,13 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 )
 
+// Shards normally drain the rows that are in transit between them before their layout ends. An edited pipeline may be
+// unable to do that. This file decides whether the layout can be abandoned instead.
+
 const lacksRowsInTransit = "it lacks rows that were between the shards when their workers ended"
 
-// abandonLayout decides about a layout that this version cannot drain. It returns the *committed.BrokenLayout that ends
-// it if all results stay exact, and otherwise refuses the run before anything has changed.
+// abandonLayout handles a layout that this version of the pipeline cannot drain. If all results stay exact, it returns
+// the *committed.BrokenLayout that ends the layout. Otherwise it refuses the run before any state has changed.
 func abandonLayout(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	of := s.Last.Layout
 	if s.Index != 0 {
@@ -38,8 +41,8 @@ func abandonLayout(ctx context.Context, s *shard.Shard, policy *StatePolicy) err
 	return &committed.BrokenLayout{Layout: of, Cause: committed.Abandoned}
 }
 
-// planAbandoned makes a preview plan for the time after its layout was ended by force. It fails if no flag keeps
-// all results exact, and returns the state that lacks a flag.
+// planAbandoned changes a preview planner so that it plans as if the layout had been ended without draining. It fails
+// if no flag can keep all results exact, and returns the state for which the user must still give a flag.
 func (p *planner) planAbandoned(ctx context.Context, s *shard.Shard) (refused []OperatorState, err error) {
 	recovery, err := p.topics.LossyRecovery(ctx, &committed.BrokenLayout{Layout: p.Recorded.Layout, Cause: committed.Abandoned})
 	if err != nil {
@@ -61,7 +64,7 @@ func (p *planner) planAbandoned(ctx context.Context, s *shard.Shard) (refused []
 	repeats := func(n *dsl.Node) bool { return recovery.Repeats(n, p.last.StableName(n)) }
 	for _, state := range all {
 		loses := slices.Contains(cut.Lacking, state.stableName) && state.node != nil && (state.Fate != StateRebuilt || state.incomplete)
-		consents := state.dropped && slices.Contains(p.policy.Drop, state.Operator) // "all" was not meant for state that fits
+		consents := state.dropped && slices.Contains(p.policy.Drop, state.Operator) // --drop-state all does not cover state that fits
 		if loses && !consents || slices.ContainsFunc(state.rebuilds, repeats) {
 			return nil, s.UndrainableError()
 		}

@@ -11,26 +11,27 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An operator that buffers rows stores only the columns that are needed then. An edit anywhere behind it
-// can need another, and one in front can change a type, while its layout stays the same. So if its needs
-// differ from those of the last epoch, the operator looks at the rows in its changelog.
+// An operator that buffers rows stores only the columns that are needed at the time. An edit anywhere downstream can
+// need another column, and an edit upstream can change a type, while the operator's state layout stays the same. So if
+// the columns that it needs differ from the last epoch's, the planner audits the operator's rows in the changelog.
 
-// heldAudits holds the audits of such operators, by stable name.
+// heldAudits holds the audit of each operator whose buffered rows must be checked, by stable name.
 type heldAudits map[string]*heldAudit
 
 type heldAudit struct {
 	operators.HeldRows
 	node    *dsl.Node
 	entries statestore.EntryReader
-	// err ends the audit. State of another layout or version need not be readable, and is refused for that.
+	// err ends the audit, and is not reported. State of another layout or version need not be readable, and
+	// compareState refuses such state anyway.
 	err error
 }
 
-// heldLack is what an audit has found.
+// heldLack describes the columns that an audit has found missing from an operator's buffered rows.
 type heldLack struct {
 	*operators.Lack
 	nullsFit      bool // the operator can run on those rows, which is better than losing them
-	nullsWouldFit bool // it could, if the columns allowed null
+	nullsWouldFit bool // the operator could run on those rows if the columns allowed null
 }
 
 // keepWithNulls keeps the state of an operator whose rows lack a column, because a replay would not give them again.
@@ -53,7 +54,7 @@ func (p *planner) newHeldAudits() heldAudits {
 	return audits
 }
 
-// read takes a record of the changelog, which belongs to the given stable name.
+// read passes a changelog record to the audit of the operator with the stable name as, if that operator has an audit.
 func (audits heldAudits) read(as string, partition int32, key, value []byte) {
 	a := audits[as]
 	if a == nil || a.err != nil {
@@ -68,7 +69,8 @@ func (audits heldAudits) read(as string, partition int32, key, value []byte) {
 	a.err = err
 }
 
-// finishAudits sets p.lacks, once the audits have read the changelog, which has so many partitions.
+// finishAudits sets p.lacks after the audits have read the changelog once. It reads the changelog again for the audits
+// that need a second pass. partitions is the changelog's number of partitions.
 func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partitions int) error {
 	again := maps.Clone(audits)
 	maps.DeleteFunc(again, func(_ string, a *heldAudit) bool { return !a.Again() })

@@ -14,13 +14,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file is the first step of a plan. It compares each keyed operator with its stored state, and classifies the
+// change. rebuild_plan.go then decides what to do about it.
+
 // change is what has happened to an operator since its state was written: a row of the package's table.
 type change uint8
 
 const (
 	unchanged change = iota
 	stale            // its state fits, but a rebuild may correct it
-	unfit            // it cannot start with its state, or without one
+	unfit            // it can start neither with its stored state nor with empty state
 	unusable         // no rebuild helps: it was removed, or would get rows a second time
 )
 
@@ -28,7 +31,8 @@ const (
 // But the epoch records a verdict and a loss, so that a rebuild can add the earlier rows at any time.
 const addedLate = "it was added after input was read, and lacks those rows"
 
-// findChanges returns what has happened to each keyed operator, and to state that has none, in the order of their names.
+// findChanges returns the change of each keyed operator, and of stored state whose operator was removed, sorted by
+// name.
 func findChanges(p *planner) []OperatorState {
 	var all []OperatorState
 	had, has := p.Recorded.Epoch.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
@@ -45,6 +49,7 @@ func findChanges(p *planner) []OperatorState {
 	return all
 }
 
+// changeOf classifies the change of one keyed operator. In the switch, the first case that applies gives the reason.
 func changeOf(p *planner, n *dsl.Node) OperatorState {
 	s := OperatorState{Operator: n.Name, Fate: StateKept, stableName: p.last.StableName(n), node: n}
 	stored := p.stored[s.stableName]
@@ -52,9 +57,9 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	columns, misfit := conversionOf(p, n), p.past.whyPartUnfit(n)
 	s.discard = discardOf(p.past, columns)
 	switch {
-	case p.changelogLost() && !p.past.isNew(n): // nothing tells whose records are gone
+	case p.changelogLost() && !p.past.isNew(n): // it is unknown which operators' records are lost
 		s.set(unfit, p.Changelog.Error())
-		if p.last.HasLedgers { // they were in the changelog too
+		if p.last.HasLedgers { // the sinks' ledgers were in the changelog too
 			s.Reason += ", so results that were provisional at the end of the last run may be written again"
 		}
 	case p.past.interrupted(n):
@@ -121,14 +126,14 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if why == "" {
 		why = planRefill(p, s, layout)
 	}
-	if why != "" && (s.Entries > 0 || p.hasDroppedRows(n)) { // its sinks outlast its state
+	if why != "" && (s.Entries > 0 || p.hasDroppedRows(n)) { // its sinks can have results even if its state is empty
 		s.set(unfit, why)
 		return
 	}
 	describeKept(p, s, layout)
 	if doubt := cmp.Or(why, requestedStaleReason(p, n), p.past.staleReason(n)); doubt != "" {
 		s.set(stale, doubt)
-		s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.past.formatChanged(n) // by the upgrade, not by the user
+		s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.past.formatChanged(n) // a new release has changed the format, not the user
 	}
 	if lack != nil && lack.Optional {
 		s.set(stale, lack.Text+"; it is null in them")
@@ -137,7 +142,7 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	}
 }
 
-// describeKept says what is special about state that fits.
+// describeKept sets the fate and the reason for state that fits, if the plan has something to report about it.
 func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) {
 	n := s.node
 	if layout != nil && (layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout) {
@@ -160,7 +165,8 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	}
 }
 
-// requestedStaleReason returns a reason to rebuild an operator that counts only if the policy asks for it, or "".
+// requestedStaleReason returns a reason to rebuild an operator that counts only if --rebuild-state covers the operator,
+// or "".
 func requestedStaleReason(p *planner, n *dsl.Node) string {
 	as := p.last.StableName(n)
 	renewed := renewedSources(p.past, p.policy, n)
@@ -179,7 +185,8 @@ func requestedStaleReason(p *planner, n *dsl.Node) string {
 	return ""
 }
 
-// addLosses names the recorded losses of state that is kept. A rebuild may end them.
+// addLosses adds the recorded losses of kept state to the plan's reason. It marks the state as stale if a rebuild could
+// end such a loss.
 func addLosses(p *planner, s *OperatorState) {
 	if s.change == unfit {
 		return
@@ -195,7 +202,8 @@ func addLosses(p *planner, s *OperatorState) {
 	}
 }
 
-// whyUnreadable returns why an operator cannot read stored state, or "" if it can, if need be after a refill.
+// whyUnreadable returns why an operator cannot read stored state. It returns "" if the operator can, possibly after a
+// refill.
 func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
 	if stored == nil {
 		return ""
@@ -214,8 +222,9 @@ func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
 	return ""
 }
 
-// removed describes state without an operator. The first release did not record operators, so
-// the state may be from an older run. That only warns: an unchanged pipeline must start.
+// removed describes stored state that no operator uses. The first release did not record the names of operators, so
+// after that release the state may be left from an even older run. The run then only warns, since an unchanged pipeline
+// must start.
 func removed(p *planner, s OperatorState) OperatorState {
 	if joinTookOver(p, s.Operator) {
 		s.Fate, s.Reason = StateMigrated, "the join that reads this table holds it now"
@@ -234,8 +243,8 @@ func removed(p *planner, s OperatorState) OperatorState {
 	return s
 }
 
-// joinTookOver reports whether an operator is a source's own table that an older release kept only
-// to feed stateless operators before a join. Those now run on the source's changes.
+// joinTookOver reports whether an operator is a source's own table that an older release kept only to feed stateless
+// operators before a join. Those stateless operators now run on the source's changes.
 func joinTookOver(p *planner, operator string) bool {
 	name, isTable := strings.CutSuffix(operator, ".table")
 	if !isTable || p.Recorded.Epoch.Fingerprints != nil {

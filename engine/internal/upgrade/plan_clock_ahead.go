@@ -10,21 +10,22 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// The time of arrival never goes back by itself, so a clock that was ahead misdates rows long after it is corrected.
-// --drop-state with the name of such a source discards its watermarks, and keeps its positions. Rows that were
-// misdated keep their times, so to the operators the following rows are far out of order.
+// The time of arrival never goes back by itself, so a clock that was ahead gives rows wrong times long after it is
+// corrected. --drop-state with the name of such a source discards the source's watermarks, and keeps its positions.
+// Rows with wrong times keep those times, so the operators see the following rows as far out of order.
 
-// timersRestart is what a backfill does to an operator with plan.HasClockTimers.
+// timersRestart tells the user what a backfill does to an operator with plan.HasClockTimers.
 const timersRestart = "rows that are read again count as arriving now, so their timers and expire begin again, also those that had run out"
 
-// setBack is the plan for that.
+// setBack is the plan for setting the time of arrival back to the present.
 type setBack struct {
 	to      int64
-	sources []*dsl.Node // those named, and all whose watermarks can have followed theirs
+	sources []*dsl.Node // the sources whose watermarks are set back; see onArrivalClock
 	warning string
 }
 
-// setTimeBack changes the recovery scan if the policy asks for that. The epoch must have been loaded.
+// setTimeBack sets the watermarks in the recovery scan back to the present, if --drop-state names a source whose time
+// of arrival is ahead of the clock. The epoch must have been loaded.
 func (p *planner) setTimeBack() error {
 	now := time.Now()
 	for _, f := range p.plan.Sources {
@@ -46,7 +47,8 @@ func (p *planner) setTimeBack() error {
 	return nil
 }
 
-// onArrivalClock returns the sources with the time of arrival, which share one clock, and those whose rows meet theirs.
+// onArrivalClock returns the sources whose event time is the time of arrival, which share one clock, and the sources
+// whose watermarks meet those sources' watermarks in an operator.
 func onArrivalClock(p *plan.Plan) (sources []*dsl.Node) {
 	for _, f := range p.Sources {
 		meets := func(other *plan.Fragment) bool {
@@ -73,7 +75,7 @@ func (b *setBack) invalidates(p *plan.Plan, n *dsl.Node) bool {
 	return !independentWindows
 }
 
-// clockWasAhead reports whether a node has committed a now() that has yet to come.
+// clockWasAhead reports whether a node has committed a value of now() that is still in the future.
 func (p *planner) clockWasAhead(n *dsl.Node) bool {
 	if n.Op == nil || !n.Op.ReadsClock {
 		return false
@@ -82,7 +84,8 @@ func (p *planner) clockWasAhead(n *dsl.Node) bool {
 	return known && at > time.Now().Add(monitor.ClockTolerance).UnixMicro()
 }
 
-// checkClock offers to replace the state of such an operator. Otherwise its table is right again when that time comes.
+// checkClock marks an operator as stale if its committed now() is in the future, so that the user can rebuild or drop
+// its state. Otherwise its table is correct again once that time has come.
 func checkClock(p *planner, s *OperatorState) {
 	if s.change == unfit || !p.clockWasAhead(s.node) {
 		return

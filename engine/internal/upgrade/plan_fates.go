@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
-// StateFate is what a run does with the state that the last one left for an operator.
+// StateFate is what a run does with the state that the previous run left for an operator.
 type StateFate string
 
 // The values of StateFate.
@@ -21,7 +21,8 @@ const (
 	StateLost     StateFate = "lost"     // its contents will not appear in any result
 	// StateRefreshed is the fate of a table's sink that gets all rows of the table again.
 	StateRefreshed StateFate = "refreshed"
-	// StateDoubtful and StateBroken are those of a source or sink whose other side has changed.
+	// StateDoubtful and StateBroken are the fates of a source or sink whose external system has changed. A doubtful
+	// node continues with a warning, and a broken node keeps the run from starting.
 	StateDoubtful StateFate = "doubtful"
 	StateBroken   StateFate = "broken"
 )
@@ -47,17 +48,17 @@ type OperatorState struct {
 	// Source is set if Operator names a source. If that was removed, Entries counts the unread records of its intake.
 	Source bool `json:"source,omitempty"`
 
-	stableName string // stable name
+	stableName string // the name under which the state is stored
 	outbox     string // stable name of a sink whose waiting rows are lost
 	dropped    bool   // lost, and StatePolicy.Drop allows it
 	warn       bool   // the run starts with a warning
-	waits      bool   // its fate follows from a rebuild that is refused
+	waits      bool   // its fate depends on a rebuild that is refused
 
 	// Of an operator:
 	node     *dsl.Node // nil if the file no longer has it
 	change   change
 	cause    string // the change in words, with which Reason begins
-	absent   bool   // it has no state that a plan could list
+	absent   bool   // the operator has no state that a plan could list
 	onlyLoss bool   // it is stale only because it has a loss
 	decided  bool
 	follows  bool // it is downstream of an operator that is rebuilt
@@ -66,19 +67,19 @@ type OperatorState struct {
 	acceptsNulls bool // it is unfit only because buffered rows lack columns that allow null
 	implied      bool // it is rebuilt only to fit the edited columns of a table, which changes no earlier result
 
-	conversion *conversion // if only its calls differ from those of its state
-	converted  bool        // the run carries that out, unless it is refused
-	discard    discard     // whether it is converted or rebuilt
+	conversion *conversion // set if only its calls differ from the calls in its state
+	converted  bool        // the run carries out the conversion, unless it is refused
+	discard    discard     // the removed calls, whether the operator is converted or rebuilt
 
 	lacked []string // see rebuild.lackedColumns
 
-	refill *backfillGraph // if its state fits, except for the columns that it stores
+	refill *backfillGraph // set if its state fits, except for the columns that it stores
 
 	// What the run does for it:
 	rebuilds  []*dsl.Node // the operators that it rebuilds
-	reloads   []*dsl.Node // those that get only their tables again
-	refresh   *refresh    // of a sink
-	stale     []*dsl.Node // the operators that get the verdict, unless they are rebuilt
+	reloads   []*dsl.Node // the operators that get only their tables again
+	refresh   *refresh    // set for a sink that gets its table again
+	stale     []*dsl.Node // the operators that are marked stale with verdict, unless they are rebuilt
 	verdict   string
 	connector *dsl.Node    // the source or sink, if this is the plan for its verdict
 	loss      monitor.Lost // what discarding the outbox loses
@@ -89,7 +90,7 @@ func (s *OperatorState) hasState(p *planner) bool {
 	return s.Entries > 0 || p.hasDroppedRows(s.node) || p.past.existed(s.node) && (p.changelogLost() || p.past.interrupted(s.node))
 }
 
-// isUnlisted reports whether an operator has no state, and nothing to tell.
+// isUnlisted reports whether a plan omits an operator, because it has no state and there is nothing to report.
 func (s *OperatorState) isUnlisted() bool {
 	return s.absent && !s.warn && !s.Refused && (s.Fate == StateKept || s.verdict == "")
 }
@@ -138,8 +139,8 @@ const MaxEntries = 1 << 20
 // StatePolicy says what a run may give up. If the state of an operator that it does not name is
 // unusable, Run returns a *StateLossError.
 type StatePolicy struct {
-	Drop    []string // continue without it
-	Rebuild []string // backfill from the input
+	Drop    []string // --drop-state: continue without the state
+	Rebuild []string // --rebuild-state: compute the state again from the input
 
 	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
 	// connectors.ErrOutOfRange. It also skips the changes that a broken source of a stream has lost, and lets a
@@ -154,7 +155,8 @@ func (s *StatePolicy) rebuilds(name string) bool { return policyNames(s.Rebuild,
 // drops reports whether the policy allows to discard what the node of this name has.
 func (s *StatePolicy) drops(name string) bool { return policyNames(s.Drop, name) }
 
-// policyNames reports whether a policy's list includes a node. A table source stands for its operator.
+// policyNames reports whether a policy's list includes a node. The name of a table source also stands for the operator
+// SOURCE.table, which holds its rows.
 func policyNames(list []string, node string) bool {
 	return slices.ContainsFunc(list, func(name string) bool { return name == AllOperators || name == node || name+".table" == node })
 }

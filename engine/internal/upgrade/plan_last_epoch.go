@@ -11,22 +11,23 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// past compares the file with what the last epoch has recorded.
+// past compares the present pipeline file with what the last committed epoch has recorded.
 type past struct {
 	plan     *plan.Plan
-	last     *committed.Epoch // which has loaded recorded
+	last     *committed.Epoch // has loaded recorded
 	recorded *committed.Recorded
 }
 
-// existed reports whether the last epoch had a keyed operator.
+// existed reports whether the keyed operator n was in the last epoch.
 func (p past) existed(n *dsl.Node) bool {
 	return p.recorded.Epoch.Names.Owners(dsl.Operator)[p.last.StableName(n)] != ""
 }
 
-// isNew reports whether the last epoch is known to lack a keyed operator. The first release recorded none.
+// isNew reports whether the last epoch is known to lack the keyed operator n. The first release recorded no operators,
+// so after that release no operator counts as new.
 func (p past) isNew(n *dsl.Node) bool { return p.recorded.Epoch.Names != nil && !p.existed(n) }
 
-// hadInput reports whether an earlier run has read a source that feeds one of the nodes, or once did.
+// hadInput reports whether an earlier run has read a source that feeds, or once fed, one of the nodes.
 func (p past) hadInput(nodes ...*dsl.Node) bool {
 	return len(p.formerInputs(nodes...)) > 0 || slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, nodes), func(n *dsl.Node) bool {
 		if n.Kind != dsl.Source {
@@ -46,7 +47,8 @@ func (p past) hadInput(nodes ...*dsl.Node) bool {
 	})
 }
 
-// formerInputs returns those of some nodes, and of all that feed them.
+// formerInputs returns the inputs that once fed the nodes, or any node upstream of them, and that the file no longer
+// connects.
 func (p past) formerInputs(nodes ...*dsl.Node) (all []committed.Input) {
 	for n := range plan.Feeding(p.plan.Graph, nodes...) {
 		if n != nil {
@@ -56,7 +58,8 @@ func (p past) formerInputs(nodes ...*dsl.Node) (all []committed.Input) {
 	return all
 }
 
-// highestEventTime returns a bound of the event times in the rows that earlier runs have read for a node.
+// highestEventTime returns an upper bound of the event times in the rows that earlier runs have read for a node, or
+// MaxTime if no bound is known.
 func (p past) highestEventTime(n *dsl.Node) int64 {
 	t := columnar.MinTime
 	for _, source := range plan.SourcesOf(n) {
@@ -72,7 +75,8 @@ func (p past) highestEventTime(n *dsl.Node) int64 {
 	return t
 }
 
-// highestKnownEventTime is highestInto, or if that is unknown, the highest time that any input is known to have reached.
+// highestKnownEventTime returns highestEventTime if that is known. Otherwise it returns the highest time that any input
+// is known to have reached.
 func (p past) highestKnownEventTime(n *dsl.Node) int64 {
 	if t := p.highestEventTime(n); t != columnar.MaxTime {
 		return t
@@ -103,7 +107,7 @@ func (p past) isAddedLate(n *dsl.Node) bool {
 	return p.isNew(n) && !n.Op.Regroups && !plan.EmitsChanges(n) && p.hadInput(n) && !p.lacksTables(n)
 }
 
-// hasVerdict reports whether an operator has one, or gets one for being new.
+// hasVerdict reports whether an operator is recorded as stale, or will be because it was added after input was read.
 func (p past) hasVerdict(n *dsl.Node) bool {
 	_, recorded := p.last.Verdict(n)
 	return recorded || p.isAddedLate(n)
@@ -112,8 +116,8 @@ func (p past) hasVerdict(n *dsl.Node) bool {
 // interrupted reports whether an earlier release has replaced only a part of an operator's state.
 func (p past) interrupted(n *dsl.Node) bool { return p.recorded.Epoch.Replacing(p.last.StableName(n)) }
 
-// abandoned returns the stable names whose state such a release began to write for operators
-// that neither the last epoch nor the file has. No later operator may find that state.
+// abandoned returns the stable names under which an earlier release began to write state, for operators that are in
+// neither the last epoch nor the file. That state must be deleted, so that no later operator finds it.
 func (p past) abandoned() []string {
 	last := &p.recorded.Epoch
 	had, has := last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
@@ -122,13 +126,14 @@ func (p past) abandoned() []string {
 	})
 }
 
-// staleReason returns why the readable state of an operator is not what this file would have made it, or "".
+// staleReason returns why an operator's readable state differs from the state that the present file would have built,
+// or "".
 func (p past) staleReason(n *dsl.Node) string {
 	as := p.last.StableName(n)
 	if v, stale := p.last.Verdict(n); stale {
 		return v.Reason
 	}
-	if plan.ReadsOnlyTables(n) { // it follows them, whatever happens further upstream
+	if plan.ReadsOnlyTables(n) { // the operator follows its tables, whatever happens further upstream
 		return ""
 	}
 	made, mixed := committed.MadeWith(p.recorded.Epoch.UpstreamHashes[as])
@@ -147,10 +152,11 @@ func (p past) staleReason(n *dsl.Node) string {
 	return ""
 }
 
-// editsCalls reports whether an aggregate has other calls now. Those that stay have kept their expressions.
+// editsCalls reports whether the calls of an aggregate were edited. The calls that stay have kept their expressions.
 func (p past) editsCalls(n *dsl.Node) bool { return p.last.LayoutChanged(n) && HasCalls(n) }
 
-// formatChanged reports whether a source is no longer read as it was for an operator's state.
+// formatChanged reports whether a source upstream now reads rows in another way than when the operator's state was
+// built.
 func (p past) formatChanged(n *dsl.Node) bool {
 	return !maps.Equal(p.last.FormatsOfState(n, &p.recorded.Epoch), p.last.SourceFormats(n, dsl.Legacy{}))
 }

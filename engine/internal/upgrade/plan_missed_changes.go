@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// warnOfMissedChanges warns of each table whose rows become others without a change that says so. What reads the
-// stream of its changes is then out of step with it, and no backfill can mend that.
+// warnOfMissedChanges warns about each operator that emits the changes of a table, if the run alters that table without
+// emitting changes, as a rebuild does. The operators and sinks that read the changes are then out of step with the
+// table, and no backfill can correct that.
 func warnOfMissedChanges(p past, all []OperatorState) {
 	for i := range all {
 		s, n := &all[i], all[i].node
@@ -38,7 +39,7 @@ func warnOfMissedChanges(p past, all []OperatorState) {
 	}
 }
 
-// whyChangesAreMissed returns what happens to the table whose changes an operator emits, or "".
+// whyChangesAreMissed returns how the run alters the table whose changes an operator emits, or "" if it does not.
 func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
 	table, as := plan.PathTo(n.Inputs[0][0]).Origin, p.last.StableName(n)
 	for _, s := range all {

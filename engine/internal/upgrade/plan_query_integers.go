@@ -8,8 +8,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 )
 
-// WithKeptIntegers returns g, in which the queries that have taken an int64 for an integer still do, unless the policy
-// asks to rebuild them. Their state would mostly fit either way, but their sinks would get columns of another type.
+// WithKeptIntegers returns g, changed so that the queries which ran under the rule of dsl.Graph.WithIntegerQueries keep
+// that rule, unless the policy asks to rebuild them. Their state would mostly fit either way, but their sinks would get
+// columns of another type.
 func WithKeptIntegers(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) *dsl.Graph {
 	return g.WithIntegerQueries(func(query *dsl.Node) bool { return last.TookIntegers(query) && !policy.rebuilds(query.Name) })
 }
@@ -26,7 +27,7 @@ func (p *planner) checkIntegers() error {
 	return nil
 }
 
-// changesIntegers reports whether this run gives a query today's types.
+// changesIntegers reports whether n is a query that would keep its earlier integer types if it were not rebuilt.
 func (p *planner) changesIntegers(n *dsl.Node) bool {
 	return n.PartOf == n.Name && slices.Contains(WithKeptIntegers(p.plan.Graph, p.last, &StatePolicy{}).IntegerQueries(), n.Name)
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// A query runs as several operators, its parts; see dsl.Node.PartOf. The user has named only the query, so its name
-// stands for all of them, and an edit can add, remove or renumber them unasked.
+// An SQL query runs as several operators, its parts; see dsl.Node.PartOf. The user has named only the query, so its
+// name in a flag stands for all its parts. An edit of the query can add, remove or renumber parts without the user
+// knowing.
 
-// partSeparator follows the name of a query in those of its parts.
+// partSeparator follows the query's name in the name of each of its parts.
 const partSeparator = "__"
 
-// repeatSuffix ends the name of a part that would otherwise equal that of an earlier one.
+// repeatSuffix matches the number that ends a part's name if an earlier part has the same name otherwise.
 var repeatSuffix = regexp.MustCompile(partSeparator + `\d+$`)
 
 // withParts returns a policy that also names the parts of the queries that s names.
@@ -40,7 +41,7 @@ func (s *StatePolicy) withParts(p past) *StatePolicy {
 	had := p.recorded.Epoch.Names[dsl.Operator.String()]
 	for name := range had {
 		owns := func(query string) bool {
-			_, hadState := had[query] // then it was no query
+			_, hadState := had[query] // an operator of exactly this name was not a query
 			return !hadState && strings.HasPrefix(name, query+partSeparator) || query != "" && query == p.queryOf(name)
 		}
 		if !present[name] && slices.ContainsFunc(s.Drop, owns) {
@@ -63,7 +64,8 @@ func (p past) queryOf(operator string) string {
 	return ""
 }
 
-// whyPartUnfit returns why a part cannot continue although an operator that the user has written could, or "".
+// whyPartUnfit returns why an operator that is part of a query, or gets a query's constant rows, cannot continue, or
+// "". These cases would not stop an operator that the user has written.
 func (p past) whyPartUnfit(n *dsl.Node) string {
 	switch {
 	case slices.ContainsFunc(n.Inputs, hasConstants) && p.isAddedLate(n):
@@ -94,7 +96,8 @@ func (p past) hadState(query string) bool {
 	return false
 }
 
-// isRenumbered reports whether the parts that only a number tells from n have become more or fewer, or may have changed places.
+// isRenumbered reports whether the parts whose names differ from n's only by repeatSuffix have changed in number, or
+// may have changed places.
 func (p past) isRenumbered(n *dsl.Node) bool {
 	alike := func(a, b string) bool {
 		return repeatSuffix.ReplaceAllString(a, "") == repeatSuffix.ReplaceAllString(b, "")
@@ -105,7 +108,8 @@ func (p past) isRenumbered(n *dsl.Node) bool {
 	return len(has) != len(had) || slices.ContainsFunc(has, func(f *plan.Fragment) bool { return p.mayHaveSwapped(n, f.Head) })
 }
 
-// mayHaveSwapped reports whether two parts side by side had different rows, and both get others now.
+// mayHaveSwapped reports whether two parts may have exchanged their names: they had different input, the input of both
+// was edited, and neither feeds the other.
 func (p past) mayHaveSwapped(a, b *dsl.Node) bool {
 	recorded := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{}).Parts
 	was := func(n *dsl.Node) string { return recorded[p.last.StableName(n)] }
@@ -119,8 +123,8 @@ func (p past) upstreamEdited(n *dsl.Node) bool {
 	return made != "" && made != committed.UpstreamHash(p.plan.Graph, n)
 }
 
-// constantsEdited reports whether the way of a query's constant rows to an operator has changed. An edit of a stream
-// applies to later rows, of which there are none.
+// constantsEdited reports whether the path from a query's constant rows to an operator was edited. An edit of a stream
+// applies only to later rows, and constants have no later rows.
 func (p past) constantsEdited(n *dsl.Node) bool {
 	for i, edges := range n.Inputs {
 		if hasConstants(edges) && !p.last.SameStream(n, i) && p.upstreamEdited(n) {
@@ -130,7 +134,7 @@ func (p past) constantsEdited(n *dsl.Node) bool {
 	return false
 }
 
-// hasConstants reports whether rows from a query's own source, such as those of VALUES, arrive through stateless operators.
+// hasConstants reports whether rows from a query's own source, such as a VALUES list, arrive through stateless operators.
 func hasConstants(input []dsl.Edge) bool {
 	seen := map[*dsl.Node]bool{nil: true}
 	for todo := slices.Clone(input); len(todo) > 0; todo = todo[1:] {
@@ -146,14 +150,14 @@ func hasConstants(input []dsl.Edge) bool {
 	return false
 }
 
-// aggregatesNulls reports whether a part would give an aggregate stored rows without one of their columns. That skips
-// those nulls, so its partial results would look complete.
+// aggregatesNulls reports whether a part would give an aggregate stored rows in which a column is null because it was
+// not stored. The aggregate skips nulls, so its partial results would look complete.
 func aggregatesNulls(p *plan.Plan, n *dsl.Node, g gap) bool {
 	return n.PartOf != "" && strings.HasPrefix(g.cause, keptNulls) && slices.ContainsFunc(p.KeyedFrom(n), HasCalls)
 }
 
-// decideRemoved decides the fate of state without an operator. The rebuild of a query discards that of its former parts,
-// unless it lacks input: then that state may be the only copy of results.
+// decideRemoved decides the fate of stored state that no operator uses. The rebuild of a query discards the state of
+// its former parts, unless the rebuild lacks input: that state may then be the only copy of results.
 func (r *rebuildPlanner) decideRemoved(ctx context.Context, s *OperatorState) error {
 	policy, query := r.p.policy, r.p.past.queryOf(s.Operator)
 	if query == "" {
@@ -181,7 +185,8 @@ func (r *rebuildPlanner) decideRemoved(ctx context.Context, s *OperatorState) er
 	return nil
 }
 
-// shareAcceptGap adds --accept-gap to the rebuilds that are advised for a query's parts, if one of them needs it.
+// shareAcceptGap adds --accept-gap to the rebuild that is advised for each part of a query, if any of the parts needs
+// that flag.
 func shareAcceptGap(p past, all []OperatorState) {
 	for i := range all {
 		s := &all[i]

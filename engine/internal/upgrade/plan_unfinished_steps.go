@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// An operator that has steps left has emitted a part of a window. No backfill can end there, and other
-// settings would not emit the rest. So the pipeline that began the steps must finish them.
+// An operator emits results that are too many for one commit in steps, one for each epoch. While it has steps left, it
+// has emitted only a part of a window. No backfill can end there, and an operator with other settings would not emit
+// the rest. So the version of the pipeline that began the steps must finish them.
 
 // refuseUnfinished refuses a run that changes any state while an operator has steps left, unless it
 // discards the state of that operator.

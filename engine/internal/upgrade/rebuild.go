@@ -15,16 +15,15 @@ import (
 
 // Rebuild recomputes the state of some operators from the input that was already read.
 //
-// Rewinding the pipeline would make other operators count that input twice and sinks receive
-// duplicates. Instead a second pipeline, the backfill, runs only the upstream subgraph, with its
-// own state and with its output discarded. It stops exactly at the committed positions and
-// watermarks, so its state is what the new version would have had there. If the windows differ,
-// it holds back results that the old version has not emitted.
+// Rewinding the pipeline would make other operators count that input twice and sinks receive duplicates. Instead a
+// second pipeline, the backfill, runs only the upstream subgraph, with its own state and with its output discarded. It
+// stops exactly at the committed positions and watermarks, so its state is what the new version would have had there.
+// If the windows differ, it holds back results that the old version has not emitted.
 //
-// Epochs that move no position then write it beside the old state. The last switches to it, and records which sinks must be
-// refreshed. After a crash before that commit, the next run restarts the rebuild. (To rebuild while
-// the old version is running, a backfill would have to catch up with it repeatedly before replacing
-// the state.)
+// Epochs that move no position then write the new state beside the old. The last of these epochs switches to the new
+// state, and records which sinks must be refreshed. After a crash before that commit, the next run restarts the
+// rebuild. (To rebuild while the old version is running, a backfill would have to catch up with that version repeatedly
+// before replacing the state.)
 func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	renewed, err := renew(ctx, s, w.renewing)
 	if err == nil {
@@ -96,7 +95,8 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 	})
 }
 
-// run carries out a backfill, which collects the rows for some refreshes. It calls commit if the input was as planned.
+// run carries out a backfill, which also collects the tables for the given refreshes. It calls prepare before the
+// backfill starts, and commit afterwards, unless input was deleted meanwhile or failed rows forbid it.
 func (w *Work) run(ctx context.Context, s *shard.Shard, planned *backfillPlan, refreshes []*refresh, prepare func(*backfill), commit func(*backfill) error) error {
 	var names []string
 	for _, n := range slices.Concat(planned.graph.operators, planned.graph.listed) {

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// drop gives up an operator's state, which the run refuses unless the policy allows it. That discards what the operator
-// has from streams, but not its tables: it is reloaded. The tables that are computed from it follow.
+// drop plans to discard an operator's state. The run is refused unless --drop-state allows that. The operator loses
+// what it has from streams, but is reloaded with its tables. The tables that are computed from it are reloaded too.
 func (r *rebuildPlanner) drop(s *OperatorState) {
 	s.markLost(r.p.policy)
 	if n := s.node; n.Table != nil || len(n.TableInputs()) > 0 {
@@ -19,7 +19,8 @@ func (r *rebuildPlanner) drop(s *OperatorState) {
 	}
 }
 
-// reload makes the run load an operator's tables again. Their new rows do not match those that its holders have.
+// reload makes the run load an operator's tables again. The operator's new rows will not match the rows that operators
+// downstream hold of its table, so those operators are reloaded too, or become unfit.
 func (r *rebuildPlanner) reload(n *dsl.Node) {
 	r.reloaded = append(r.reloaded, n)
 	for _, f := range r.p.plan.Stages {
@@ -46,11 +47,12 @@ func (r *rebuildPlanner) reload(n *dsl.Node) {
 	}
 }
 
-// checkReloads lists the reloaded operators with every state that is lost, unless their tables cannot be read.
+// checkReloads attaches the reloaded operators to the plan of each lost state. If their tables cannot be read again, it
+// adds that to the plan's reason instead.
 func (r *rebuildPlanner) checkReloads(ctx context.Context, all []OperatorState) error {
 	var reloaded []*dsl.Node
 	for _, n := range r.reloaded {
-		if !slices.ContainsFunc(all, func(by OperatorState) bool { return slices.Contains(by.reloads, n) }) { // or a rebuild has planned that
+		if !slices.ContainsFunc(all, func(by OperatorState) bool { return slices.Contains(by.reloads, n) }) { // otherwise a rebuild has planned the reload already
 			reloaded = append(reloaded, n)
 		}
 	}
@@ -82,8 +84,8 @@ func (r *rebuildPlanner) checkReloads(ctx context.Context, all []OperatorState) 
 	return nil
 }
 
-// recordLosses makes the next epoch record what operators lack that start without earlier rows. A backfill that
-// computes one of them then replaces that.
+// recordLosses makes the next epoch record a loss for each operator that starts without earlier rows. If a backfill
+// then computes such an operator, it replaces that loss.
 func recordLosses(p *planner, found []OperatorState) {
 	for _, s := range found {
 		n, cause := s.node, "its state was dropped"

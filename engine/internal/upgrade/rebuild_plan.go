@@ -10,14 +10,15 @@ import (
 	"github.com/millrace/millrace/internal/text/shell"
 )
 
-// rebuildPlanner decides what becomes of each operator, from the sources down; see the package's table.
+// rebuildPlanner decides what becomes of each operator's state, from the sources downstream. It implements the table in
+// doc.go.
 type rebuildPlanner struct {
 	p      *planner
 	states map[*dsl.Node]*OperatorState
-	queue  []*dsl.Node // the operators that are yet to be judged
+	queue  []*dsl.Node // the operators whose fate is not decided yet
 
 	rebuilt  []*dsl.Node
-	reloaded []*dsl.Node // they lose the rows of their streams, and get their tables again
+	reloaded []*dsl.Node // operators that lose the rows of their streams, and get their tables again
 }
 
 // planOperators decides the fates of changed operators. It adds the plans for the sources that have a verdict.
@@ -49,7 +50,7 @@ func planOperators(ctx context.Context, p *planner, operators []OperatorState) (
 	return all, err
 }
 
-// decideOperator decides the fate of one operator, and of those that can be rebuilt only with it.
+// decideOperator decides the fate of one operator, and of the operators that must be rebuilt together with it.
 func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) error {
 	p, n := r.p, s.node
 	if s.change == unchanged || s.decided || slices.Contains(r.rebuilt, n) || slices.Contains(r.reloaded, n) {
@@ -83,7 +84,7 @@ func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) e
 		s.lacked = u.lackedColumns(n)
 	}
 	consents := len(u.lost) == 0 || p.policy.AcceptGap
-	if s.change == unfit && p.policy.drops(s.Operator) && slices.ContainsFunc(n.Inputs, hasConstants) { // only a rebuild gives those back
+	if s.change == unfit && p.policy.drops(s.Operator) && slices.ContainsFunc(n.Inputs, hasConstants) { // only a rebuild restores the constant rows
 		requested, consents = true, true
 	}
 	obstacle := r.obstacle(s, u, requested && consents)
@@ -108,8 +109,8 @@ func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) e
 	return nil
 }
 
-// obstacle returns why an operator is not rebuilt whatever the flags, or "". State that fits is never replaced by
-// less. wanted is set if the flags suffice otherwise.
+// obstacle returns why an operator is not rebuilt whatever the flags, or "". State that fits is never replaced by state
+// that lacks more input. wanted is set if the flags would otherwise allow the rebuild.
 func (r *rebuildPlanner) obstacle(s *OperatorState, u *rebuildUnit, wanted bool) string {
 	switch {
 	case u.blocked != "":
@@ -136,7 +137,8 @@ func (r *rebuildPlanner) sinkInTheWay(s *OperatorState, u *rebuildUnit) *dsl.Nod
 	return unreplaceableSink(r.p, r.p.plan.KeyedFrom(u.members...))
 }
 
-// remedyOf returns what closes all of some gaps, after a prefix, or "".
+// remedyOf returns prefix and the remedy of the gaps, if they all have the same remedy. Otherwise it returns "". gaps
+// must not be empty.
 func remedyOf(gaps []gap, prefix string) string {
 	if slices.ContainsFunc(gaps, func(g gap) bool { return g.remedy != gaps[0].remedy }) || gaps[0].remedy == "" {
 		return ""
@@ -144,13 +146,13 @@ func remedyOf(gaps []gap, prefix string) string {
 	return prefix + gaps[0].remedy
 }
 
-// advise names the flag that rebuilds stale state, if it would.
+// advise suggests --rebuild-state for stale state, if that flag would rebuild it.
 func (r *rebuildPlanner) advise(ctx context.Context, s *OperatorState) {
 	if !r.p.advises && !s.warn || s.absent {
 		return
 	}
 	u, err := r.unitOf(ctx, s.node)
-	if err != nil || r.obstacle(s, u, true) != "" { // the state is usable whatever a source says
+	if err != nil || r.obstacle(s, u, true) != "" { // the state is usable, so an error of a source is ignored
 		return
 	}
 	first := ""
@@ -160,7 +162,7 @@ func (r *rebuildPlanner) advise(ctx context.Context, s *OperatorState) {
 	s.Remedy = fmt.Sprintf("to recompute it from the input, %srun with --rebuild-state %s", first, s.Operator)
 }
 
-// acceptRebuild makes the run rebuild a unit. The operators that have taken its results as a stream are stale then.
+// acceptRebuild makes the run rebuild a unit. The operators that have read the unit's results as a stream become stale.
 func (r *rebuildPlanner) acceptRebuild(s *OperatorState, u *rebuildUnit) {
 	r.rebuilt = without(union(r.rebuilt, u.members), u.emptied)
 	r.reloaded = without(union(r.reloaded, u.emptied), r.rebuilt)
@@ -183,7 +185,8 @@ func (r *rebuildPlanner) acceptRebuild(s *OperatorState, u *rebuildUnit) {
 	}
 }
 
-// markDownstream notes that an operator is downstream of a rebuild, or a member of it.
+// markDownstream updates the plan of an operator that is downstream of a rebuild. A member of the rebuild's unit is
+// rebuilt with it. Any other operator is queued to be decided again.
 func (r *rebuildPlanner) markDownstream(s, upstream *OperatorState, member bool) {
 	if s.follows && !member || s.Fate == StateLost && s.dropped && !member || s.Fate == StateRebuilt && !s.Refused {
 		return
@@ -209,7 +212,7 @@ func (r *rebuildPlanner) markDownstream(s, upstream *OperatorState, member bool)
 	r.queue = append(r.queue, s.node)
 }
 
-// refuse keeps the run from starting until the user has chosen.
+// refuse keeps the run from starting, and lists the flags from which the user can choose.
 func (r *rebuildPlanner) refuse(s *OperatorState, u *rebuildUnit) {
 	s.Fate, s.Refused = StateRebuilt, true
 	s.Reads, s.rebuilds = u.reads(), r.p.plan.KeyedFrom(u.members...)
@@ -242,7 +245,7 @@ func (r *rebuildPlanner) keepStateRemedy(n *dsl.Node) string {
 	return r.p.keepStateRemedy()
 }
 
-// markWaiting marks the operators that only a refused rebuild includes.
+// markWaiting marks the operators that would be rebuilt only as part of a rebuild that is refused.
 func markWaiting(all []OperatorState) {
 	for i := range all {
 		s := &all[i]
@@ -255,7 +258,7 @@ func markWaiting(all []OperatorState) {
 	}
 }
 
-// rebuildRefused reports whether an operator is part of a rebuild, but of none that the run would begin.
+// rebuildRefused reports whether an operator is part of at least one rebuild, and all those rebuilds are refused.
 func rebuildRefused(all []OperatorState, n *dsl.Node) (refused bool) {
 	for _, s := range all {
 		if slices.Contains(s.rebuilds, n) {

@@ -8,14 +8,15 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// rebuildUnit is some operators that can be rebuilt only together. A table sends each row once, and retracts it later.
-// So whatever holds its rows is rebuilt with it.
+// rebuildUnit is a set of operators that can be rebuilt only together. A table sends each row once, and retracts it
+// later. So every operator that holds rows of the table, called a holder, is rebuilt with the table.
 type rebuildUnit struct {
 	*backfillPlan
 	members []*dsl.Node
 	// emptied are the members whose streams cannot be read at all. They get only their tables.
 	emptied []*dsl.Node
-	// lost is the gaps that would cost the members rows which they have, and lacking the others.
+	// lost has the gaps that would cost the members rows which their state has now. The rebuild then needs at least
+	// --accept-gap. lacking has the other gaps.
 	lost, lacking []gap
 }
 
@@ -25,7 +26,8 @@ func (r *rebuildPlanner) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebui
 	if err != nil {
 		return nil, err
 	}
-	// A reader of windows gets the final ones from a replay, which is not what a stale operator has emitted.
+	// An operator that reads a table of windows gets the final windows from a replay. If the table is stale, those
+	// differ from the windows that it has emitted, so try to rebuild the table too.
 	for _, f := range r.p.plan.Stages {
 		if n := f.Head; u.graph.replaysFinals(n) && r.p.past.staleReason(n) != "" {
 			seeds = append(slices.Clip(seeds), n)
@@ -41,13 +43,14 @@ func (r *rebuildPlanner) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebui
 	return u, err
 }
 
-// isWhole reports whether the members get all rows, also those of the final windows that they then forget.
+// isWhole reports whether the members get all their input, including the rows of final windows that they then forget.
 func (u *rebuildUnit) isWhole() bool {
 	lacksFinals := func(n *dsl.Node) bool { return plan.Forgets(n) && len(u.allGapsOf(n)) > 0 }
 	return len(u.lost)+len(u.lacking) == 0 && !slices.ContainsFunc(u.members, lacksFinals)
 }
 
-// closeOver adds members until the backfill computes all that it would leave inconsistent, and can open its sources.
+// closeOver returns the unit that contains seeds. It adds members until the backfill computes every operator that it
+// would otherwise leave inconsistent, and empties members until the backfill can open all its sources.
 func (r *rebuildPlanner) closeOver(ctx context.Context, seeds []*dsl.Node) (*rebuildUnit, error) {
 	u := &rebuildUnit{members: holdersOf(r.p.plan, withNewTables(r.p.past, seeds)...)}
 	var unreadable []gap
@@ -64,7 +67,7 @@ func (r *rebuildPlanner) closeOver(ctx context.Context, seeds []*dsl.Node) (*reb
 		if n == nil {
 			break
 		}
-		if slices.Contains(u.emptied, n) { // it lacks a table
+		if slices.Contains(u.emptied, n) { // even the member's tables cannot be read
 			u.blocked = causeOf(u.unreadable(n))
 			break
 		}
@@ -88,7 +91,8 @@ func (r *rebuildPlanner) closeOver(ctx context.Context, seeds []*dsl.Node) (*reb
 	return u, nil
 }
 
-// shortfall returns a clause on the gaps of the rebuild, or "". incomplete introduces those that reach the new state.
+// shortfall returns a clause for a message about the gaps of the rebuild, or "". The clause begins with incomplete if a
+// gap reaches the new state.
 func (u *rebuildUnit) shortfall(incomplete string) string {
 	gaps := slices.Concat(u.lost, u.lacking)
 	switch {
@@ -100,8 +104,8 @@ func (u *rebuildUnit) shortfall(incomplete string) string {
 	return "; " + incomplete + ", because " + describeGaps(gaps)
 }
 
-// firstUnreadable returns a member with a source that cannot be read again, or nil. A lookup comes last: it
-// may read its stream only for the others.
+// firstUnreadable returns a member with a source that cannot be read again, or nil. A lookup comes last, since the
+// backfill may read the lookup's stream only for the other members.
 func (u *rebuildUnit) firstUnreadable() (found *dsl.Node) {
 	for _, n := range u.members {
 		if len(u.unreadable(n)) > 0 && (found == nil || !rowsAffectLaterResults(found) && rowsAffectLaterResults(n)) {
@@ -111,7 +115,8 @@ func (u *rebuildUnit) firstUnreadable() (found *dsl.Node) {
 	return found
 }
 
-// backfillWith plans the backfill of all that is decided so far, and of some more operators.
+// backfillWith plans the backfill for all operators that are rebuilt or reloaded so far, plus members. Operators in
+// emptied are only reloaded.
 func (r *rebuildPlanner) backfillWith(ctx context.Context, members, emptied []*dsl.Node) (*backfillPlan, error) {
 	rebuilt := without(union(r.rebuilt, members), emptied)
 	r.setReopening(rebuilt)
@@ -124,8 +129,8 @@ func snapshotsOf(g *backfillGraph) []*dsl.Node {
 	return slices.DeleteFunc(g.sources(), func(n *dsl.Node) bool { return !n.Source.ReplaysAhead })
 }
 
-// holdersOf returns, in the graph's order, the keyed operators among some nodes, and those whose state holds rows of
-// their tables: the tables that are computed from them, and the joins of those with streams.
+// holdersOf returns, in the graph's order, the keyed operators in from, and the operators whose state holds rows of
+// their tables: tables that are computed from those tables, and joins of them with streams.
 func holdersOf(p *plan.Plan, from ...*dsl.Node) (holders []*dsl.Node) {
 	carries := map[*dsl.Node]bool{}
 	for _, n := range p.Graph.Nodes {

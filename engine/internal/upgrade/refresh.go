@@ -15,30 +15,32 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// staleKeys is how a refresh finds the keys that the target must lose.
+// staleKeys is how a refresh finds the keys that it must delete from the sink's target.
 type staleKeys uint8
 
 // The values of staleKeys.
 const (
-	ignoreStale staleKeys = iota // there are none, or the user accepts them
-	deleteStale                  // they are the table's keys whose rows do not reach the sink
-	sweepStale                   // they are the target's keys that the refresh does not write
+	ignoreStale staleKeys = iota // no key is stale, or the user accepts stale keys
+	deleteStale                  // delete the table's keys whose rows no longer reach the sink
+	sweepStale                   // list the target's keys, and delete each key that the refresh does not write
 )
 
-// refreshEpochRows bounds an epoch of a refresh whose sink is outside the log, which counts no bytes.
+// refreshEpochRows limits the rows in one epoch of a refresh. It matters for a sink outside the log, whose bytes the
+// transaction does not count.
 const refreshEpochRows = 1 << 18
 
-// refresh brings the sink of a table up to date after an edit, before any source is read.
+// refresh writes a whole table to its sink again after an edit, before any source is read.
 type refresh struct {
 	sink  *dsl.Node
 	stale staleKeys
 	// backfills is set if the table cannot be scanned, so that a rebuild must compute its rows first.
 	backfills bool
-	own       *backfillPlan   // that backfill, unless the table is rebuilt
-	rows      *tablerows.Copy // its result
-	skips     bool            // the user does without the table's present rows
-	edit      *conversion     // set if the target lacks nothing but that edit of the table's columns
-	// reopens is set if it writes only the open windows, after a rewind or an edit of columns; see committed.Epoch.Rewound.
+	own       *backfillPlan   // the backfill that computes the rows; nil if the table is rebuilt anyway
+	rows      *tablerows.Copy // the rows that the backfill has computed
+	skips     bool            // --drop-state: the sink gets only later changes
+	edit      *conversion     // set if an edit of the table's columns is the only reason to refresh
+	// reopens is set if the refresh writes only the open windows, after a rewind or an edit of columns; see
+	// committed.Epoch.Reopened.
 	reopens bool
 }
 
@@ -79,7 +81,7 @@ func (r *refresh) losses(p past, b *backfillPlan) []committed.StateLoss {
 	if r.edit == nil {
 		return []committed.StateLoss{loss}
 	}
-	losses := p.last.Losses(r.sink) // the other columns of spared windows are as right as before
+	losses := p.last.Losses(r.sink) // the other columns of spared windows stay correct
 	if loss.Columns = r.edit.columns(); loss.Columns != nil {
 		losses = append(losses, loss)
 	}
@@ -91,8 +93,8 @@ func reopenedAs(last *committed.Epoch, sink *dsl.Node) string {
 	return cmp.Or(sink.Sink.Topic, last.TargetID(sink))
 }
 
-// reopen adds the refreshes that a rewind or an earlier run has left for tables of windows.
-// One that computes all rows makes that needless.
+// reopen adds the refreshes of open windows that a rewind or an earlier run has left to do. It skips a sink that
+// another refresh gives all rows of its table.
 func (w *Work) reopen(s *shard.Shard) {
 	var left []string
 	for _, n := range s.Plan.TableSinks() {
@@ -125,8 +127,8 @@ func (w *Work) Refresh(ctx context.Context, s *shard.Shard) error {
 	return nil
 }
 
-// refresher passes the rows of a table along the path to one of its sinks, in as many epochs as they need.
-// Those commit no operator's state, so an interrupted refresh can simply begin again.
+// refresher passes the rows of a table along the path to one of its sinks, in as many epochs as the rows need. These
+// epochs commit no operator state, so an interrupted refresh can simply begin again.
 type refresher struct {
 	*refresh
 	store
@@ -218,7 +220,7 @@ func (r *refresher) counted(ctx context.Context, write func(*columnar.Batch) err
 	}
 }
 
-// count begins the next epoch if these rows have filled the open one.
+// count adds rows to the open epoch's total, and begins the next epoch if the open epoch is full.
 func (r *refresher) count(ctx context.Context, rows int) error {
 	if r.written += rows; r.written < refreshEpochRows && !r.commits.Txn.Full() {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// planDroppedRows decides what becomes of the rows that a target has of dropped state. They are often the only copy of
-// earlier results, so they stay, unless they would contradict the new ones.
+// planDroppedRows decides what becomes of the rows in a sink's target when the state of its table is dropped. They are
+// often the only copy of earlier results, so they stay, unless they would contradict the new rows.
 func (p *planner) planDroppedRows(s *OperatorState, c *sinkChange, operators []OperatorState) {
 	s.warn = true
 	outdated := outdatesRows(c.table, operators) && (plan.KeepsAllRows(c.table) || sweepsOpenWindows(p.plan, c.sink))
@@ -30,8 +30,8 @@ func (p *planner) planDroppedRows(s *OperatorState, c *sinkChange, operators []O
 	}
 }
 
-// outdatesRows reports whether a dropped table's old rows are wrong beside its new ones: it is a ranking, its rows
-// would have left by the clock, or it is computed again from tables that lack nothing else.
+// outdatesRows reports whether a dropped table's old rows would be wrong beside its new rows. That is so if the table
+// is a ranking, if its rows leave by the clock, or if it is computed again from tables that lack no other rows.
 func outdatesRows(n *dsl.Node, operators []OperatorState) bool {
 	reloaded := func(n *dsl.Node) bool {
 		return slices.ContainsFunc(operators, func(s OperatorState) bool { return slices.Contains(s.reloads, n) })
@@ -43,8 +43,8 @@ func outdatesRows(n *dsl.Node, operators []OperatorState) bool {
 	return isRanking(n) || plan.FiltersByClock(n) || reloaded(n) && plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), lacksRows)
 }
 
-// isRanking reports whether an operator chooses several of its input rows for each key. It leaves out a key with a time,
-// whose earlier groups are final results.
+// isRanking reports whether an operator selects several of its input rows for each key. It reports false if the key has
+// a timestamp or a date, since the groups of earlier times are final results.
 func isRanking(n *dsl.Node) bool {
 	if n.Table == nil || len(n.Op.Key) != 1 || n.Op.Through == nil || slices.Equal(n.Table.Key, n.Op.Key[0]) {
 		return false

@@ -15,15 +15,15 @@ import (
 type sinkChange struct {
 	sink, table *dsl.Node
 	was, now    committed.TargetRecord
-	isNew       bool   // nothing was written to its target
+	isNew       bool   // nothing was written to the sink's target yet
 	rebuilt     bool   // the table's state is being rebuilt
-	restored    bool   // it is new, but has the rows of a backup
+	restored    bool   // the target is new, but has the rows of a backup
 	lost        bool   // the state that the target mirrors is being dropped
 	edited      bool   // the table's state gets other columns
 	discarded   bool   // changes that waited in its outbox are lost
 	trimmed     bool   // its topic has deleted rows
-	unchecked   bool   // its fingerprint is assumed, and the user asks to make sure
-	verdict     string // on the sink, if the refresh is to end it
+	unchecked   bool   // an older release recorded no fingerprint, and the user asks for a refresh
+	verdict     string // the reason of the sink's verdict, if the refresh is to clear it
 }
 
 // planSinks decides which sinks of tables are refreshed, given the fates of the operators' state.
@@ -116,8 +116,8 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 	return c
 }
 
-// lacksRows reports whether a sink's topic has deleted rows that the table's state can give back. Others take a
-// backfill, which must be asked for.
+// lacksRows reports whether a sink's topic has deleted rows that a scan of the table's state can restore. The rows of
+// any other table need a backfill, which the user must ask for.
 func (p *planner) lacksRows(sink *dsl.Node) bool { return p.Trimmed(sink) && listsRows(sink) }
 
 // differs reports whether the target is known to differ from the table.
@@ -162,7 +162,8 @@ func (p *planner) refreshRequested(c *sinkChange) bool {
 	return p.policy.rebuilds(c.sink.Name) || p.rebuildRequested(c.table)
 }
 
-// planStaleKeys decides how the target loses the rows that it must no longer have.
+// planStaleKeys decides how the refresh deletes the rows that the target must no longer have, and refuses the run if
+// that needs a flag.
 func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	shared := p.plan.SharesTarget(c.sink)
 	target, kind := "topic "+c.sink.Sink.Topic, "topic"
@@ -215,8 +216,9 @@ func newTargetFor(p past, sink *dsl.Node) string {
 	return "a new " + sink.Verb
 }
 
-// planEarlierRows plans to compute the rows of a table that cannot list them. Over a gap that spares final windows, and
-// takes the open ones from the state. Any other table would get partial values, which needs consent.
+// planEarlierRows plans a backfill for the rows of a table whose state does not keep them all. If the input has a gap,
+// a table of windows leaves the affected final windows in the sink, and takes the open windows from its state. Any
+// other table would get partial values, which needs --accept-gap.
 func planEarlierRows(ctx context.Context, p *planner, s *OperatorState, c *sinkChange) error {
 	if c.rebuilt {
 		s.refresh.backfills = true

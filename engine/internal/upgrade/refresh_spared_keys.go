@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// sparedKeys recognizes the keys of spared windows in the target of a table whose key holds the window.
+// sparedKeys recognizes the keys of spared windows in the target of a table whose key holds the window. A spared window
+// is a final window whose input is gone, so a sweep must not delete it.
 type sparedKeys struct {
 	sink   *dsl.Node
 	column string // see dsl.Node.WindowKey
@@ -26,7 +27,8 @@ type sparedKeys struct {
 	before int64 // MinTime if no key is spared
 }
 
-// sparedKeys returns the keys that a sweep leaves. If the sink gets only the open windows, those are all final ones.
+// sparedKeys returns the keys that a sweep must not delete. If the sink gets only the open windows, these are the keys
+// of all final windows.
 func (r *refresher) sparedKeys() sparedKeys {
 	k := sparedKeysOf(r.plan.Graph, r.commits.Last, r.sink)
 	if k.column != "" && r.rows == nil && plan.Forgets(r.table()) {
@@ -75,7 +77,8 @@ func checkWindowBound(ctx context.Context, p *planner, s *OperatorState, c *sink
 	return nil
 }
 
-// hasRecordKey reports whether the key of a record is spared. It may be that of an earlier version, with other columns.
+// hasRecordKey reports whether the key of a record is spared. An earlier version of the pipeline may have written the
+// key, with other columns.
 func (k sparedKeys) hasRecordKey(key []byte) bool {
 	if k.before == columnar.MinTime {
 		return false
@@ -84,7 +87,7 @@ func (k sparedKeys) hasRecordKey(key []byte) bool {
 	if json.Unmarshal(key, &decoded) != nil {
 		return len(key) > 0 && key[0] == 0 // only the schema registry could read it
 	}
-	values := []any{decoded} // the likeliest comes last
+	values := []any{decoded} // candidates for the window's bound; the likeliest comes last
 	switch decoded := decoded.(type) {
 	case []any:
 		values = decoded
@@ -133,8 +136,9 @@ func (k sparedKeys) others(b *columnar.Batch, column int) *columnar.Batch {
 	return b.Select(rows)
 }
 
-// withoutSpared returns a function that passes the rows of a table to emit, except spared windows. A rewind can have
-// opened those again. Of an operator that forgets, it also leaves out what is left of final windows.
+// withoutSpared returns a function that passes the rows of a table to emit, except the rows of spared windows, which a
+// rewind can have opened again. For an operator that forgets final windows, it leaves out whatever remains of final
+// windows in the state.
 func withoutSpared(last *committed.Epoch, table *dsl.Node, emit func(*columnar.Batch) error) func(*columnar.Batch) error {
 	if plan.Forgets(table) {
 		open := firstOpen(last, table)

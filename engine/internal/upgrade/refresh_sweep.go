@@ -19,6 +19,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// A sweep is a refresh that lists the keys in the sink's target, and deletes the keys that the table no longer has.
+
 // sweepTopic writes the table, then deletes every key of the sink's topic that it has not written, and that is not spared.
 func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (err error) {
 	topic, stale := r.sink.Sink.Topic, &topicKeys{bag: r.state.NewBag()}
@@ -68,8 +70,8 @@ func (t keyTracker) AppendAll(topic string, messages []client.Message) (int, err
 
 // sweepRemote writes a table to a sink with an outbox, and deletes the other keys that the target lists.
 //
-// The deletes go through the outbox like any row, so a replaced worker can do no harm. They precede the table's
-// rows, because the target may spell a key in its own way, and such a key then passes for a stale one.
+// The deletes go through the outbox like any row, so a replaced worker can do no harm. They precede the table's rows,
+// because the target may spell a key in its own way, and such a key then looks stale.
 func (r *refresher) sweepRemote(ctx context.Context, side *dataflow.SideChain) (err error) {
 	if err := r.epochs.Drain(ctx); err != nil { // the target cannot list the keys of rows that wait
 		return err
@@ -102,7 +104,8 @@ func (r *refresher) sweepRemote(ctx context.Context, side *dataflow.SideChain) (
 	return rows.Scan(r.counted(ctx, push))
 }
 
-// listKeys adds the keys of a sink's target to a bag, and those that it is yet to get. It leaves out the spared ones.
+// listKeys adds to bag the keys in a sink's target, and the keys of rows that are not delivered yet. It leaves out
+// spared keys.
 func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
 	add := func(key []byte) error { return bag.Add(key, 1) }
 	spared := r.sparedKeys()

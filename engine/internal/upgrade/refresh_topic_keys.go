@@ -16,7 +16,7 @@ type topicKeys struct {
 	scratch []byte
 }
 
-// read adds the live keys of a topic that match ours.
+// read adds each live key of a topic for which ours reports true.
 func (k *topicKeys) read(ctx context.Context, log *committed.Log, topic string, ours func(key []byte) (bool, error)) error {
 	n, err := log.Partitions(ctx, topic)
 	if err == nil {

@@ -20,17 +20,18 @@ import (
 // A rewind is a rebuild of all state whose backfill ends early. Moving the offsets alone would count rows twice,
 // and dropping the state would leave the windows that were open incomplete.
 //
-//  1. Each split ends at a target position, with a watermark that makes no later row late which was not; see rewind_sources.go.
-//  2. No operator gets a watermark beyond the time. So every window that ends after it is still open, even if
+//  1. Each split ends at a target position, with a watermark that makes no row late which was on time before;
+//     see rewind_sources.go.
+//  2. No operator gets a watermark beyond the rewind's time. So every window that ends after it is still open, even if
 //     its rows were written before, and the workers emit it as soon as they have sent the splits' watermarks.
 //  3. One epoch moves the positions and switches to the new state. Until then a rewind can simply begin again.
-//  4. The command writes to no sink. It marks those of tables for a refresh, which the workers do.
+//  4. The command writes to no sink. It marks the sinks of tables for a refresh, which the workers carry out.
 
-// ErrUnfinishedRewind is wrapped by the error of a rewind that has failed to finish one of an earlier release, which
-// replaced the state in place.
+// ErrUnfinishedRewind is wrapped by the error of Rewind if it has failed to finish an interrupted rewind of an earlier
+// release. Such a release replaced the state in place.
 var ErrUnfinishedRewind = errors.New("the rewind is unfinished")
 
-// ErrUncut means that a pipeline's shards have not come to rest.
+// ErrUncut means that a pipeline's shards have not reached a consistent cut.
 var ErrUncut = errors.New("rows may be between the pipeline's shards")
 
 // RewindRequest is what a rewind is asked to do.
@@ -106,8 +107,8 @@ func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recou
 	return r.recount(), nil
 }
 
-// recount returns the nodes that will get their rows again. The source of a table is not read again whole, but
-// its rows are all there for the nodes behind it.
+// recount returns the nodes that will get their rows again. A table source is not read again in full, but the nodes
+// downstream still have all its rows.
 func (r *rewind) recount() monitor.Recount {
 	nodes := monitor.Recount{}
 	for _, n := range r.plan.Graph.Nodes {
@@ -122,12 +123,13 @@ func (r *rewind) recount() monitor.Recount {
 	return nodes
 }
 
-// rewindPolicy ignores a seek: the state is that of the last epoch's offsets.
+// rewindPolicy returns the policy of a rewind. It ignores offsets that `millrace group seek` has moved, since the state
+// matches the offsets of the last epoch.
 func rewindPolicy(acceptGap bool) *StatePolicy {
 	return &StatePolicy{AcceptGap: acceptGap, MovedOffsets: committed.UndoOffsets}
 }
 
-// checkNoRewind refuses a run on what an interrupted rewind has left, unless it replaces all state.
+// checkNoRewind refuses a run after an interrupted rewind, unless the run rebuilds or drops all state.
 func (p *planner) checkNoRewind() error {
 	to := p.Recorded.Epoch.Rewinding
 	if to == nil || slices.Contains(p.policy.Rebuild, AllOperators) || slices.Contains(p.policy.Drop, AllOperators) {
@@ -225,8 +227,8 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 	return nil
 }
 
-// limit returns the highest watermark that an operator gets in the backfill. Besides the results after the
-// time, it holds back those that the pipeline has not written yet.
+// limit returns the highest watermark that an operator gets in the backfill. It holds back the results after the
+// rewind's time, and also the results that the pipeline has not written yet.
 func (r *rewind) limit(n *dsl.Node) int64 {
 	if n.Op.Timing == nil {
 		return columnar.MaxTime
@@ -264,7 +266,7 @@ func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.S
 		report.Hold = c.was.Hold
 	}
 	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
-	followedClock := c.arrivals != nil && !r.replays.known[c.source].repeatsArrivals // so its watermark is past the recorded times
+	followedClock := c.arrivals != nil && !r.replays.known[c.source].repeatsArrivals // the backfill's watermark is then past the recorded times
 	if c.to.Position != nil && !inSnapshot && !followedClock {
 		report.Watermark = max(report.Watermark, backfill.Position(c.source, c.split.ID).WatermarkOrMin())
 	}

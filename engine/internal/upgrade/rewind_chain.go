@@ -21,29 +21,31 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A pipeline that is rewound with its readers goes back to a committed.RewindPoint, or else to its beginning.
+// A chain is a pipeline together with its readers: the downstream pipelines that read its sinks' topics. When a chain is
+// rewound, each pipeline goes back to a committed.RewindPoint, or else to its beginning. A point is an earlier commit,
+// and has one part for each shard.
 //
-//  1. The point was committed before the time, so the present file computes all that was computed since.
+//  1. The point was committed before the rewind's time, so the present file computes all that was computed since.
 //  2. All that the pipeline has written after the point is outdated, and its readers skip that from then on.
 //  3. The point of a reader lies before the records that it has yet to skip.
 
 // Link is a pipeline's place in a chain that is rewound.
 type Link struct {
-	// Readers has the pipelines that read its sinks' topics, by topic.
+	// Readers has the downstream pipelines that read this pipeline's output, by topic.
 	Readers map[string][]string
 	// Cowriters has the other pipelines that write a topic, by topic.
 	Cowriters map[string][]string
-	// Inputs are the rewinds of the pipelines before it.
+	// Inputs are the rewinds of the upstream pipelines.
 	Inputs []committed.ChainRewind
-	// Outputs are its own rewinds, with the present one. Planning sets them.
+	// Outputs are this pipeline's own rewinds, including the present rewind. Planning sets them.
 	Outputs []committed.ChainRewind
 }
 
 // chainRewind is the part of a rewind's plan that concerns its chain.
 type chainRewind struct {
 	point   []*committed.RewindPoint // by shard; nil for the beginning
-	skipped []committed.ChainRewind  // by the pipeline afterwards
-	pending []committed.ChainRewind  // those of them that it does not skip yet
+	skipped []committed.ChainRewind  // the upstream rewinds whose records the pipeline skips afterwards
+	pending []committed.ChainRewind  // the entries of skipped that this rewind adds
 	// ends has the offsets that the point must not lie after.
 	ends map[client.TopicPartition]int64
 	// latest is the time that the point must not lie after.
@@ -52,7 +54,7 @@ type chainRewind struct {
 	lacksInput bool // some results since the point cannot be written again
 }
 
-// choosePoint finds the last point before the time, and moves the time back to it.
+// choosePoint finds the last usable rewind point before the requested time, and moves r.to back to that point.
 func (r *rewind) choosePoint(ctx context.Context) (err error) {
 	c := &chainRewind{skipped: r.last.RewoundInputs(), ends: map[client.TopicPartition]int64{}}
 	r.chain = c
@@ -64,7 +66,7 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 		}
 	}
 	c.latest = r.to
-	if len(r.formerInputs()) > 0 { // a writer may repeat results that came through one of them, for which no offset is outdated
+	if len(r.formerInputs()) > 0 { // an upstream pipeline may repeat results that came through a former input
 		for _, in := range c.pending {
 			c.latest = min(c.latest, in.At)
 		}
@@ -91,8 +93,8 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 	return nil
 }
 
-// findEnds finds the first record of the time in the input of a chain's first pipeline, and the first outdated record
-// in that of the others.
+// findEnds sets chain.ends. For the first pipeline of a chain, a partition's end is its first record at or after the
+// requested time. For the other pipelines it is the first outdated record.
 func (r *rewind) findEnds(ctx context.Context) error {
 	ends := r.chain.ends
 	for _, f := range r.plan.Sources {
@@ -139,7 +141,7 @@ func (r *rewind) isOfPresentTopic(part *committed.RewindPoint, input string) boo
 	return !read || part.TopicIDs[input] == now
 }
 
-// isUnfit reports whether a point cannot tell what the present file would write again.
+// isUnfit reports whether a point cannot show which results the present file would write again.
 func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 	var waiting []string
 	for _, f := range r.plan.Stages {
@@ -161,13 +163,14 @@ func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 	return !slices.Equal(waiting, slices.Sorted(maps.Keys(part.Operators)))
 }
 
-// cannotDivide reports whether nothing tells the records before a point from the later ones in a sink's topic.
+// cannotDivide reports whether the records that a sink's topic got before a point cannot be told from its later
+// records.
 func (r *rewind) cannotDivide(part *committed.RewindPoint, topic string) bool {
 	ends, written := part.Outputs[topic]
 	return written && ends == nil || part.Shards > 1 && r.last.ProducersAfter(part.Epoch) == nil
 }
 
-// firstOutdated returns the first offset of a partition that the rewind makes the pipeline skip, or the highest one.
+// firstOutdated returns the first offset of a partition that the rewind makes the pipeline skip, or math.MaxInt64.
 func (r *rewind) firstOutdated(tp client.TopicPartition) int64 {
 	if r.chain != nil && len(r.chain.pending) > 0 {
 		if end, has := r.chain.ends[tp]; has {
@@ -180,7 +183,8 @@ func (r *rewind) firstOutdated(tp client.TopicPartition) int64 {
 // atPoint reports whether the rewind goes to a rewind point.
 func (r *rewind) atPoint() bool { return r.chain != nil && r.chain.point != nil }
 
-// positionAtPoint returns that of a partition. One that was not read yet begins at its origin.
+// positionAtPoint returns a partition's position at the rewind point. A partition that had not been read yet gets
+// offset 0, and so begins at its origin.
 func (r *rewind) positionAtPoint(tp client.TopicPartition) committed.SplitState {
 	for _, part := range r.chain.point {
 		if at, read := part.Position(tp); read {
@@ -190,13 +194,13 @@ func (r *rewind) positionAtPoint(tp client.TopicPartition) committed.SplitState 
 	return committed.SplitState{Known: true, Position: committed.PositionOf(0), Watermark: columnar.MinTime}
 }
 
-// operatorAtPoint returns how far an operator with a Timing had come. All shards agree on that.
+// operatorAtPoint returns how far an operator with a Timing had advanced at the rewind point. All shards agree on that.
 func (r *rewind) operatorAtPoint(n *dsl.Node) committed.OperatorPoint {
 	return r.chain.point[0].Operators[r.last.PointName(n)]
 }
 
-// closingWatermark returns a watermark of the streams that closes all results which were written before the point.
-// Their own watermarks may not, as after a partition was added.
+// closingWatermark returns a watermark for the streams that closes all results which were written before the point. The
+// streams' own watermarks may be too low for that, as after a partition was added.
 func (r *rewind) closingWatermark() int64 {
 	closing := columnar.MinTime
 	for _, n := range r.operators {
@@ -281,8 +285,9 @@ func (r *rewind) planChainOutputs(ctx context.Context) error {
 	return nil
 }
 
-// outdatedTopics returns the sorted topics that have readers. For later readers it adds the other topics of the sinks,
-// if exactly their records after the point are written again.
+// outdatedTopics returns, sorted, the topics whose records the rewind marks as outdated: each topic that has readers.
+// For the sake of future readers it adds the sinks' other topics, if exactly their records after the point are written
+// again.
 func (r *rewind) outdatedTopics(ctx context.Context) ([]string, error) {
 	topics := slices.Collect(maps.Keys(r.link.Readers))
 	if !r.chain.lacksInput && len(r.gaps) == 0 {
@@ -317,8 +322,9 @@ func (r *rewind) readersOfSink(sink *dsl.Node) (readers []string) {
 
 func isTableSink(n *dsl.Node) bool { return n.Table != nil }
 
-// writtenSincePoint returns the records that the pipeline has written to a topic between the point and end. The first
-// entry begins where all shards had passed the point. Before that their records alternate, so each may have an entry too.
+// writtenSincePoint returns the ranges of records that the pipeline has written to a topic between the point and end.
+// The first range begins where all shards had passed the point. Before that offset, records of shards that had passed
+// it alternate with records of shards that had not, so each shard also gets a range.
 func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outputs.Mark) ([]connector.Outdated, error) {
 	var epoch uint64
 	if r.atPoint() {
@@ -339,7 +345,8 @@ func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outpu
 		return all, nil
 	}
 	for _, part := range r.chain.point {
-		// A shard passes a point only after all have passed the one before. That bounds the partitions that it seldom writes.
+		// A shard passes a point only after all shards have passed the previous point. So the previous point gives a
+		// lower bound for the partitions that this shard seldom writes.
 		own, err := r.endsAt(ctx, append(slices.Clip(earlier), part), topic, end)
 		if err != nil {
 			return nil, err
@@ -349,7 +356,8 @@ func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outpu
 	return all, nil
 }
 
-// endsAt returns the highest offsets that some parts of points have in a topic, which now has an end.
+// endsAt returns, for each partition of a topic, the highest offset that the given parts of points have recorded. end
+// is the topic's present end, which the result does not exceed.
 func (r *rewind) endsAt(ctx context.Context, parts []*committed.RewindPoint, topic string, end *outputs.Mark) ([]int64, error) {
 	ends := make([]int64, len(end.Offsets))
 	for _, part := range parts {
@@ -402,7 +410,7 @@ func (r *rewind) recordChain() {
 	r.last.EndChainRewind(r.chain.skipped, r.outputs)
 }
 
-// repeats reports whether a sink's topic gets rows again that it has.
+// repeats reports whether the rewind makes a sink write rows that it has already written.
 func (r *rewind) repeats(sink *dsl.Node) bool {
 	if listsRows(sink) {
 		return true

@@ -10,10 +10,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The readers skip all that a pipeline has written after its point. So it needs all input that it has read since, even
-// if it has no state. planGaps looks only at the state, and checkReread finds what compaction has removed.
+// Downstream pipelines skip all that a rewound pipeline has written after its rewind point. So that pipeline needs all
+// input that it has read since the point, even if it has no state. This file checks for that input. planGaps checks
+// only the input of state, and checkReread finds what compaction has removed.
 
-// cannotReread asks for consent to go back over input that is gone.
+// cannotReread records that input since the point is gone. That requires --accept-gap if the pipeline has readers, or
+// if it is rewound to a time rather than to earliest.
 func (r *rewind) cannotReread(g gap) {
 	r.chain.lacksInput = true
 	switch {
@@ -24,7 +26,7 @@ func (r *rewind) cannotReread(g gap) {
 	}
 }
 
-// checkChainInput looks for deleted records among those of a partition that the workers are to read again.
+// checkChainInput looks for deleted records in the range of a partition that the workers are to read again.
 func (r *rewind) checkChainInput(n *dsl.Node, read *replay, p partitionReplay) {
 	at, _ := r.positionAtPoint(p.tp).Offset()
 	i := slices.IndexFunc(read.gaps, func(g gap) bool { return g.byRetention })
@@ -33,7 +35,8 @@ func (r *rewind) checkChainInput(n *dsl.Node, read *replay, p partitionReplay) {
 	}
 }
 
-// checkChainHistory looks for input since the point that no present partition shows. The sources must have their positions.
+// checkChainHistory looks for missing input since the point outside the present partitions, such as a topic that the
+// pipeline no longer reads. The sources must already have their target positions.
 func (r *rewind) checkChainHistory() {
 	for _, in := range r.formerInputs() {
 		if (!r.atPoint() || in.LastEpoch > r.chain.point[0].Epoch) && !r.isWrittenAgain(in.Topic) {
@@ -73,7 +76,8 @@ func (r *rewind) checkOrigins(n *dsl.Node) {
 	}
 }
 
-// formerInputs returns the inputs that the pipeline no longer reads. The points also show those of nodes that an edit has removed.
+// formerInputs returns the inputs that the pipeline no longer reads. The rewind points also reveal the inputs of nodes
+// that an edit has removed.
 func (r *rewind) formerInputs() []committed.Input {
 	all := r.past.formerInputs(r.plan.Graph.Nodes...)
 	for _, part := range slices.Concat(r.last.RewindPoints()...) {
@@ -91,7 +95,8 @@ func (r *rewind) formerInputs() []committed.Input {
 	return all
 }
 
-// isWrittenAgain reports whether the only writer of a topic is rewound to earliest. That writer has all its input, or has consent.
+// isWrittenAgain reports whether the only pipeline that writes a topic is rewound to earliest. That pipeline has all
+// its input, or the user has given --accept-gap.
 func (r *rewind) isWrittenAgain(topic string) bool {
 	return slices.ContainsFunc(r.chain.pending, func(in committed.ChainRewind) bool {
 		return in.Topic == topic && in.To == columnar.MinTime && len(in.Cowriters) == 0

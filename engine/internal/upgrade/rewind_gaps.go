@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// planGaps plans the backfill once all splits have their target positions. No state fits a rewind, so every gap
-// that reaches an operator as of the time needs consent.
+// planGaps plans the backfill once all splits have their target positions. A rewind replaces all state, so every gap
+// that reaches an operator's state at the rewind's time needs --accept-gap.
 func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) {
 	if r.backfillPlan, err = newBackfillPlan(ctx, r.past, r.replays, r.backfillOf(r.operators, nil)); err != nil {
 		return err
@@ -60,15 +60,15 @@ func (r *rewind) planGaps(ctx context.Context, splits shard.Splits) (err error) 
 	return nil
 }
 
-// sparesAll reports whether the gaps of an operator reach only final windows, which its sinks have as this file
-// computes them. It then loses nothing.
+// sparesAll reports whether the gaps of an operator reach only final windows, which its sinks already have as this file
+// would compute them. The operator then loses nothing.
 func (r *rewind) sparesAll(n *dsl.Node) bool {
 	s := r.backfillPlan.spared[n]
 	return s != nil && r.unchanged() && len(r.verdicts) == 0 && r.past.staleReason(n) == "" &&
 		!slices.ContainsFunc(r.backfillPlan.gapsOf(n), func(g gap) bool { return g.harms(n, s.Open) })
 }
 
-// rewindGap is a gap that needs consent, and what follows from it.
+// rewindGap is a gap that needs --accept-gap, with its consequences for the message.
 type rewindGap struct {
 	gap
 	effect          string
@@ -87,7 +87,8 @@ func (g *rewindGap) String() string {
 	return text
 }
 
-// requireAcceptGap refuses a rewind for which the input is not as it was, unless the user accepts that.
+// requireAcceptGap records a gap, which refuses the rewind unless the user gives --accept-gap. Gaps with the same cause
+// share one entry, which it returns.
 func (r *rewind) requireAcceptGap(g gap, effect string) *rewindGap {
 	i := slices.IndexFunc(r.gaps, func(named *rewindGap) bool { return named.cause == g.cause })
 	if i < 0 {
@@ -101,10 +102,11 @@ func (r *rewind) allowed() bool {
 	return len(r.refusals) == 0 && (len(r.gaps) == 0 || r.policy.AcceptGap)
 }
 
-// closedAtTarget returns the least watermark with which the backfill ends in all that a source's rows meet.
+// closedAtTarget returns the watermark at the end of the backfill for a source: the lowest watermark among its splits,
+// limited by the operators in its watermark group.
 func (r *rewind) closedAtTarget(source *dsl.Node, splits shard.Splits) int64 {
 	least := r.to
-	if r.atPoint() { // its time is the clock's
+	if r.atPoint() { // a point's time is wall-clock time, not event time
 		least = columnar.MaxTime
 	}
 	for _, n := range r.operators {
@@ -141,8 +143,8 @@ func (r *rewind) hasAllInput(n *dsl.Node) bool {
 	return true
 }
 
-// RewindGapError refuses a rewind that needs consent. In a chain the caller must call FindEarliest, since a time has to
-// work for all pipelines.
+// RewindGapError refuses a rewind that needs --accept-gap. In a chain the caller must call FindEarliest, since a time
+// has to work for all pipelines.
 type RewindGapError struct {
 	text     string
 	earliest time.Time // zero if no time works
@@ -156,7 +158,8 @@ func (e *RewindGapError) Error() string {
 	return text + "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but other results and state may then differ"
 }
 
-// FindEarliest makes the error offer the first whole second after the refused time that works, if there is one.
+// FindEarliest searches for the first whole second after the refused time for which works reports true. If it finds
+// such a time, the error's text offers it.
 func (e *RewindGapError) FindEarliest(asked time.Time, works func(time.Time) bool) {
 	refused, working := max(asked.Unix(), 0), time.Now().Unix()
 	if working <= refused || !works(time.Unix(working, 0)) {
@@ -172,8 +175,8 @@ func (e *RewindGapError) FindEarliest(asked time.Time, works func(time.Time) boo
 	e.earliest = time.Unix(working, 0)
 }
 
-// recordGaps makes the epoch that ends the rewind record what the state lacks. It must not yet know what the
-// operators have emitted.
+// recordGaps makes the epoch that ends the rewind record what the new state lacks. Call it before EndRewind, while the
+// epoch still has what the operators had emitted before the rewind.
 func (r *rewind) recordGaps() {
 	r.backfillPlan.record(r.operators, true)
 	r.last.LoseUnread(r.RecoveryScan)
@@ -186,7 +189,7 @@ func (r *rewind) recordGaps() {
 	}
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)
-		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // otherwise it begins again, and forgets what it has read
+		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // only a source that restarts forgets what it has read
 			continue
 		}
 		if retired, has := r.retired[n]; has {

@@ -21,10 +21,10 @@ import (
 // RewindPlan is what a rewind does.
 type RewindPlan struct {
 	Pipeline string `json:"pipeline"`
-	// To is the time; zero for the beginning. It is earlier than the one asked for if an interrupted rewind's was.
-	// In a chain it is the time of the commit to which the pipeline returns.
+	// To is the time to which the pipeline returns; zero for the beginning. It is earlier than the requested time if an
+	// interrupted rewind had an earlier time. In a chain it is the time of the commit to which the pipeline returns.
 	To time.Time `json:"to,omitzero"`
-	// Edited is set if the pipeline ran last with another file. Its workers must then be started with this one.
+	// Edited is set if the pipeline last ran with another file. Its workers must then be started with the present file.
 	Edited  bool           `json:"edited,omitempty"`
 	Effects []RewindEffect `json:"effects"`
 	// Gaps says which input is missing or has changed. Only StatePolicy.AcceptGap allows any.
@@ -44,25 +44,25 @@ type RewindEffect struct {
 	Effect   string `json:"effect"`
 }
 
-// rewind is the plan of one.
+// rewind is the plan of a rewind, from which RewindPlan is derived. Its methods also carry it out.
 type rewind struct {
 	*planner
 	shard *shard.Shard
-	to    int64 // MinTime for the beginning
-	asked int64 // differs from to in a chain
+	to    int64 // the time to return to, in microseconds; MinTime for the beginning
+	asked int64 // the requested time, which in a chain can be later than to
 
 	chain   *chainRewind            // nil unless the planner has a link
 	outputs []committed.ChainRewind // see Link
 
-	operators    []*dsl.Node // whose state is computed
-	rezoned      []*dsl.Node // those of them whose earlier windows leave UTC's grid
+	operators    []*dsl.Node // the operators whose state is computed
+	rezoned      []*dsl.Node // the operators whose earlier windows change from UTC to their time zone
 	backfillPlan *backfillPlan
 	removed      []string // the stable names of operators that the file no longer has
 	positions    map[committed.SplitKey]*targetPosition
 	retired      map[*dsl.Node]gap                // by source, the files that no worker would open again
 	changed      map[*dsl.Node]bool               // the tables that cannot be read as they were
 	compacted    map[string]committed.Compaction  // by partition
-	rewound      []rewoundPartition               // those that compaction can still take records from
+	rewound      []rewoundPartition               // the partitions from which compaction can still remove records
 	refreshes    []func()                         // each marks a sink in the next epoch
 	renewing     map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
 	restarted    []*dsl.Node                      // the stale sinks whose verdicts end
@@ -73,8 +73,8 @@ type rewind struct {
 	gaps     []*rewindGap
 }
 
-// planRewind plans a rewind of the epoch that s has loaded. It takes up the time of an interrupted one, since
-// the same relative time is later now.
+// planRewind plans a rewind of the epoch that s has loaded. It prefers the earlier time of an interrupted rewind, since
+// the same relative time, such as -1h, means a later time now.
 func (p *planner) planRewind(ctx context.Context, s *shard.Shard, q RewindRequest) (*rewind, error) {
 	p.link = q.Link
 	to, at := q.To, columnar.MinTime
@@ -188,7 +188,9 @@ func (r *rewind) addEffect(kind dsl.Kind, name, effect string) {
 }
 
 func (r *rewind) planOperators() {
-	// Windows that stay would overlap those of another grid. All operators move or none, since a join may pair their windows.
+	// Operators whose earlier windows had UTC's bounds move to their time zone only if all input is read again, since
+	// windows that stay would overlap the new windows. All operators move or none does, since a join may pair their
+	// windows.
 	former := slices.DeleteFunc(slices.Clone(r.operators), func(n *dsl.Node) bool { return !r.last.HasFormerGrid(n) })
 	if r.to == columnar.MinTime && r.readsAllAgain(former) {
 		r.rezoned = former
@@ -234,7 +236,7 @@ func (r *rewind) planOperators() {
 	}
 }
 
-// timeText returns a time as the command takes it.
+// timeText formats a time as the rewind command accepts it.
 func timeText(micros int64) string {
 	if micros == columnar.MinTime {
 		return "earliest"

@@ -37,11 +37,12 @@ func (s *rewindSource) Open(ctx context.Context, split connectors.Split, pos []b
 	}}, nil
 }
 
-// snapshotReader catches up where the pipeline first did, which ends a table's snapshot. It then reads the changes.
+// snapshotReader reads a table's topic in two parts. It reports that it has caught up at the offset where the pipeline
+// first did, which ends the table's snapshot. It then reads the changes.
 type snapshotReader struct {
 	connectors.Reader
 	end      []byte
-	changes  func() (connectors.Reader, error) // nil once they are being read
+	changes  func() (connectors.Reader, error) // opens the changes; nil once they are being read
 	caughtUp bool
 }
 
@@ -55,7 +56,7 @@ func (r *snapshotReader) WatermarkHeaders() []sinkwatermark.Batch {
 
 // Read implements connectors.Reader.
 func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
-	if r.caughtUp { // at once, or the table would begin to follow its streams
+	if r.caughtUp { // report more input at once, or the table would begin to follow its streams
 		r.caughtUp = false
 		return &connectors.Read{Next: r.end}, nil
 	}

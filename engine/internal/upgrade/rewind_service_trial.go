@@ -16,20 +16,21 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// The backfill of a rewind asks a service only for the rows before the target positions, and to earliest
-// for none. The workers ask it for the others, once the old state is gone. If it is down then, they fail
-// all those rows and delete their results. So a trial first runs a few of them up to the service.
+// The backfill of a rewind calls an operator's external service only for the rows before the target positions, and a
+// rewind to earliest has no such rows. The workers call the service for the later rows, once the old state is gone. If
+// the service is down then, they fail all those rows and delete their results. So a trial first runs a few of those
+// rows up to the service.
 
 const (
-	// trialRows is how many rows a first trial takes of each batch. If a filter lets none of them through, a second
-	// takes all.
+	// trialRows is how many rows of each batch the first trial takes. If a filter lets none of them through, a second
+	// trial takes all rows.
 	trialRows = 16
 	// trialBatches bounds what a trial reads of a split.
 	trialBatches = 20
 )
 
-// canTry reports whether a trial can bring rows to a node that calls a service. Behind an operator with state, a part
-// of the input would give rows that never existed.
+// canTry reports whether a trial can bring rows to a node that calls a service. It cannot downstream of a keyed
+// operator, where a part of the input would give rows that never existed.
 func (r *rewind) canTry(n *dsl.Node) bool {
 	return callsService(n) && !slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool {
 		_, replays := r.sources[from].(connectors.Replayer)
@@ -57,7 +58,7 @@ func (r *rewind) tryServices(ctx context.Context) (err error) {
 	return nil
 }
 
-// try runs some rows of each batch up to the services, and returns those that no row has reached.
+// try runs the first rows of each batch up to the services, and returns the services that no row has reached.
 func (r *rewind) try(ctx context.Context, services []*dsl.Node, rows int) (untried []*dsl.Node, err error) {
 	w := &Work{}
 	defer w.Close()
@@ -96,8 +97,8 @@ func (r *rewind) serviceFails(operator, cause string) error {
 type trialSource struct {
 	*backfillSource
 	positions map[committed.SplitKey]*targetPosition
-	rows      int         // of each batch
-	wanted    func() bool // a service behind the source has had no row yet
+	rows      int         // how many rows to take of each batch
+	wanted    func() bool // reports whether a service downstream has had no row yet
 }
 
 // Open implements connectors.Source.

@@ -69,8 +69,8 @@ func targetText(sink *dsl.Node) string {
 	return "its target"
 }
 
-// planTableSink makes a target hold the table as the rewind leaves it. Otherwise a row that the workers change and
-// change back within an epoch would keep the value from before the rewind.
+// planTableSink plans the refresh that makes a target hold the table as the rewind leaves it. Without it, a row that
+// the workers change and change back within an epoch would keep its value from before the rewind.
 func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect string) {
 	n, shared := c.sink, r.plan.SharesTarget(c.sink)
 	if !listsRows(n) {
@@ -97,7 +97,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		effect, asOf = "all rows in "+targetText(n)+" are written again with their present values", "as it is now"
 	}
 	const staying = "; keys that are new since stay, even if the pipeline no longer produces them"
-	mark := func() { delete(r.last.Fingerprints.Targets, r.last.TargetID(n)) } // the workers take it for new
+	mark := func() { delete(r.last.Fingerprints.Targets, r.last.TargetID(n)) } // the workers then treat the target as new
 	switch {
 	case c.isNew:
 		effect = targetText(n) + " gets the table " + asOf + ", and then its changes"
@@ -119,10 +119,10 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	return effect
 }
 
-// planEmptying is planTableSink for a target that begins again, so that no edit of its table or key matters.
+// planEmptying is planTableSink for a target whose keys are all deleted, so that no edit of its table or key matters.
 func (r *rewind) planEmptying(sink *dsl.Node) (effect string) {
 	r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(sink, true) })
-	if sink.Sink.Topic != "" && r.readsAllAgain([]*dsl.Node{sink}) { // the mark tells queries that they miss no earlier shape
+	if sink.Sink.Topic != "" && r.readsAllAgain([]*dsl.Node{sink}) { // the mark shows queries that all earlier records are outdated
 		r.repeating = append(r.repeating, sink)
 	}
 	return "every key in " + targetText(sink) + " is deleted until it appears again, also one that something else has written"
@@ -151,7 +151,7 @@ func (r *rewind) canEmptyTarget(ctx context.Context, c *sinkChange) bool {
 	return !r.atLeastOnce && r.shard.Rights.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil // or the workers would refuse the refresh
 }
 
-// listsRows reports whether a sink gets a table that can be written to it whole.
+// listsRows reports whether a sink gets a table whose state has all its rows, so that a scan can refresh the sink.
 func listsRows(sink *dsl.Node) bool {
 	if sink.Table == nil {
 		return false

@@ -13,18 +13,19 @@ import (
 )
 
 // A topic keeps the results that a rewind writes again, so queries must leave them out. The epoch that moves the
-// positions records which they are, and the workers publish that before they write any; see outputs.Mark.
+// positions records a mark that describes these outdated records, and the workers publish the mark before they write
+// any result; see outputs.Mark.
 //
-//  1. If all input is read again, they are all records so far.
-//  2. If the watermark releases the sink's rows, they are those of the times that the backfill has left open.
+//  1. If all input is read again, all records so far are outdated.
+//  2. If the watermark releases the sink's rows, the records of the times that the backfill has left open are outdated.
 //  3. Otherwise nothing in a record shows which input it came from. The event time at the target positions
 //     comes close, or else the time of writing, and the mark is inexact.
 //  4. Spared windows are not written again, so the mark begins after them.
-//  5. If a single shard returns to a rewind point, they are the records after that point. If there were marks then,
+//  5. If a single shard returns to a rewind point, the records after that point are outdated. If there were marks then,
 //     and another kind of rewind may lie between, nothing tells which earlier records counted, and the mark is inexact.
 
-// markSinks makes the epoch that ends the rewind record a mark for each topic that gets rows again. That epoch must
-// already know what the operators have emitted.
+// markSinks makes the epoch that ends the rewind record a mark for each topic that gets rows again. Call it after
+// EndRewind, when the epoch has what the operators have emitted in the backfill.
 func (r *rewind) markSinks(ctx context.Context) error {
 	for _, n := range r.repeating {
 		m, err := outputs.MarkEnd(ctx, r.shard.Client, n.Sink.Topic)
@@ -42,7 +43,7 @@ func (r *rewind) markSinks(ctx context.Context) error {
 	return nil
 }
 
-// narrow limits a mark to the results that a sink gets again, and reports whether there can be any.
+// narrow limits a mark to the results that a sink gets again, and reports whether there can be any such results.
 func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (repeats bool, err error) {
 	writers := slices.DeleteFunc(slices.Clone(r.repeating), func(n *dsl.Node) bool { return n.Sink.Topic != sink.Sink.Topic })
 	upstream := plan.UpstreamOf(r.plan.Graph, writers)
@@ -53,7 +54,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 		m.From = new(columnar.MinTime)
 		m.Starts, err = r.endsAt(ctx, r.chain.point, sink.Sink.Topic, m)
 		earlier := r.last.Rewinds[sink.Sink.Topic]
-		if !r.chain.point[0].Marked { // all marks were made since
+		if !r.chain.point[0].Marked { // all existing marks are newer than the point
 			r.last.ForgetMarks(sink.Sink.Topic)
 		} else {
 			m.Inexact = m.FollowsRewind(earlier)
@@ -122,7 +123,8 @@ func spareByStart(m *outputs.Mark, dating dsl.Dating, s *plan.Spared, at int64) 
 	}
 }
 
-// readsAllAgain reports whether the streams behind some sinks begin again with the first row that they have ever read.
+// readsAllAgain reports whether the streams upstream of the given nodes begin again with the first row that they have
+// ever read.
 func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 	for n := range plan.Feeding(r.plan.Graph, sinks...) {
 		switch {
@@ -136,13 +138,13 @@ func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 	return true
 }
 
-// keepsPosition reports whether a node is a stream outside the log that keeps its position.
+// keepsPosition reports whether a node is a stream source that reads no topic, and that the rewind does not move.
 func (r *rewind) keepsPosition(n *dsl.Node) bool {
 	return n.Kind == dsl.Source && !r.plan.IsTableSource(n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
 }
 
-// firstRepeated returns about the least event time of the rows that some nodes emit again. It is MinTime if that is
-// unknown, and MaxTime if there are none.
+// firstRepeated estimates the earliest event time of the rows that the nodes emit again. It returns MinTime if that
+// time is unknown, and MaxTime if there are no such rows.
 func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, error) {
 	first, held := columnar.MaxTime, columnar.MaxTime
 	for _, n := range nodes {

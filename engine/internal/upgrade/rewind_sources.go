@@ -18,16 +18,17 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Only a topic can be read from a time; see rewind_sources_topics.go. Any other source can begin again, or stay where it is.
-// If it stays, the backfill reads all of it, and the operators that wait for the watermark hold its later results.
+// Only a topic can be read from a time; see rewind_sources_topics.go. Any other source can begin again, or keep its
+// position. If it keeps its position, the backfill reads all of it, and the operators that wait for the watermark hold
+// back its later results.
 
-// targetPosition is where a rewind leaves a split. A split without one stays.
+// targetPosition is where a rewind leaves a split. A split without a target position keeps its position.
 type targetPosition struct {
 	source  *dsl.Node
 	split   connectors.Split
-	was, to committed.SplitState // the backfill may raise the watermark of to
+	was, to committed.SplitState // before and after the rewind; the backfill may raise the watermark of to
 	// In a topic:
-	skips    bool   // the pipeline has read records before to
+	skips    bool   // the pipeline has read records before the target position
 	from     []byte // where the backfill begins, if it reads the source
 	snapshot []byte // where a table's snapshot ends; nil if it has none
 	tp       client.TopicPartition
@@ -40,7 +41,7 @@ func (c *targetPosition) key() committed.SplitKey {
 
 func (c *targetPosition) moves() bool { return !bytes.Equal(c.was.Position, c.to.Position) }
 
-// sourcePlan collects what the user is told of a source.
+// sourcePlan collects what the plan reports about a source.
 type sourcePlan struct {
 	node   *dsl.Node
 	splits []connectors.Split
@@ -78,7 +79,7 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 	return nil
 }
 
-// positionOther plans for a source that reads no topic.
+// positionOther plans the rewind of a source that reads no topic.
 func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 	n := s.node
 	if r.last.IsUnread(n) {
@@ -119,7 +120,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 	return nil
 }
 
-// keepTable plans for a table outside the log, which stays as it is.
+// keepTable plans the rewind of a table source that reads no topic. Such a table cannot be set back to a time.
 func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 	n := s.node
 	s.effect.Replayed, s.effect.Effect = read.Rows, "it keeps its position"
@@ -154,7 +155,7 @@ func (r *rewind) restart(s *sourcePlan) {
 	}
 }
 
-// hasAgain reports whether a source lists some splits, and has their rows up to the positions.
+// hasAgain reports whether a source lists every split in positions, and has the split's rows up to that position.
 func (r *rewind) hasAgain(ctx context.Context, s *sourcePlan, positions map[string][]byte) bool {
 	found := 0
 	for _, split := range s.splits {
@@ -167,7 +168,8 @@ func (r *rewind) hasAgain(ctx context.Context, s *sourcePlan, positions map[stri
 	return found == len(positions)
 }
 
-// unheldSink returns a sink that would not get the results of a node's rows again, unless those were read again.
+// unheldSink returns a sink that gets the results of a node's rows without waiting for the watermark, or nil. Such a
+// sink gets those results again only if the rows are read again.
 func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
 	for _, n := range r.readersOf(from) {
 		if n.Kind == dsl.Sink && !listsRows(n) && !(n.Table != nil && plan.Forgets(plan.PathTo(n.Inputs[0][0]).Origin)) {
@@ -187,7 +189,7 @@ func (r *rewind) feedsWindows(from *dsl.Node) bool {
 	return slices.ContainsFunc(r.readersOf(from), func(n *dsl.Node) bool { return plan.EmitsByWatermark(n) || r.feedsWindows(n) })
 }
 
-// readersOf returns the nodes that read a node's rows, except its failed and late ones. A sink has none.
+// readersOf returns the nodes that read a node's rows, not counting its failed and late rows. A sink has no readers.
 func (r *rewind) readersOf(from *dsl.Node) (readers []*dsl.Node) {
 	for _, e := range slices.DeleteFunc(plan.Outputs(from), plan.CarriesRejected) {
 		for _, in := range r.plan.Consumers[plan.PortOf(e)] {

@@ -20,7 +20,8 @@ type rewoundPartition struct {
 	removed int64 // a bound of the event times in its holes, or MaxTime
 }
 
-// positionTopic positions each partition at its first record of the time, within what the pipeline has read.
+// positionTopic moves each partition to its first record at or after the rewind's time, but not beyond what the
+// pipeline has read.
 func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 	n := s.node
 	if _, ok := r.sources[n].(connectors.Replayer); !ok {
@@ -81,7 +82,8 @@ func (r *rewind) offsetsAtTime(ctx context.Context, partitions []partitionReplay
 	return starts, nil
 }
 
-// positionPartition adds a target position at an offset, which it moves behind the origin and a table's snapshot.
+// positionPartition adds a target position at the offset at. It first raises the offset to the partition's origin and
+// to the end of a table's snapshot, and limits it to what was read. It returns the resulting offset.
 func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partitionReplay, at int64) (_ int64, err error) {
 	c := &targetPosition{source: n, split: p.split, was: r.last.Position(n, p.split.ID)}
 	at = max(at, p.origin)
@@ -103,7 +105,7 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 		if c.snapshot != nil {
 			c.to.Watermark = max(c.to.Watermark, min(c.was.Watermark, operators.SinceEver))
 		}
-	case r.chain != nil && c.snapshot == nil: // also a partition without records may have followed its writer
+	case r.chain != nil && c.snapshot == nil: // even a partition without records may have followed the upstream pipeline's watermark
 		c.to.Watermark = columnar.MinTime
 	default:
 		c.to.Watermark, err = r.leastWatermark(ctx, c)
@@ -112,13 +114,14 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 	return at, err
 }
 
-// checkReread looks for missing records among those of a stream that the workers read again. Even a pipeline without
-// state would not write their results a second time. timed is the partition's first record of the time.
+// checkReread looks for missing records in the range of a stream that the workers read again. Even a pipeline without
+// state could not write the results of those records again. timed is the partition's first record at or after the
+// rewind's time.
 func (r *rewind) checkReread(n *dsl.Node, read *replay, p partitionReplay, timed int64) {
 	for _, g := range read.gaps {
 		switch {
 		case r.plan.IsTableSource(n):
-		case g.byRetention: // deleted records may be of the time, unless an older one follows them
+		case g.byRetention: // deleted records may be later than the time, unless an older record remains
 			if r.chain == nil && r.to != columnar.MinTime && p.trimmed() && timed <= p.logStart {
 				r.requireAcceptGap(g, "it has no record from before that time")
 			}

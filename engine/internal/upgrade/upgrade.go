@@ -19,11 +19,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// The engine cannot tell a removed operator from one renamed without `was`, which would lose its
-// open windows. So a run that would lose state does not start until the user has decided.
+// This file has the entry points that a worker calls before it runs a pipeline: Plan, Check and Review.
+//
+// The engine cannot tell a removed operator from an operator that was renamed without `was`, which would lose its open
+// windows. So a run that would lose state does not start until the user has decided with a flag.
 
-// ErrNewlyBroken is how Check refuses a run for a verdict that is not committed yet. The worker should take
-// over all the same: Review commits the verdict, and then refuses the run.
+// ErrNewlyBroken is returned by Check if the run is refused and a source or sink is broken, but no commit records that
+// verdict yet. The worker should take over anyway: Review commits the verdict, and then refuses the run.
 var ErrNewlyBroken = errors.New("a source or sink is broken")
 
 // Work is what a take-over must do before a changed pipeline can run.
@@ -32,15 +34,15 @@ type Work struct {
 	reloading  []*dsl.Node                      // operators that must load their tables
 	refreshes  []*refresh                       // sinks that must get their whole table
 	renewing   map[*dsl.Node]connectors.Verdict // stale sources that get new positions
-	backfill   *backfillPlan                    // of the operators; nil if there are none
-	replays    *replays                         // by which it was planned
+	backfill   *backfillPlan                    // for rebuilding and reloading; nil if both are empty
+	replays    *replays                         // what the sources could replay when the work was planned
 	acceptGap  bool                             // see StatePolicy
 
-	conversions []*conversion                // of the aggregates whose columns were edited
-	refills     map[*dsl.Node]*backfillGraph // of the joins that store other columns now
-	converted   []*convertedState            // the results of both so far
+	conversions []*conversion                // for the aggregates whose columns were edited
+	refills     map[*dsl.Node]*backfillGraph // for the joins that store other columns now
+	converted   []*convertedState            // the results of the finished conversions and refills
 
-	bags []*statestore.Bag // of the tables that were copied for it
+	bags []*statestore.Bag // temporary storage for copied tables and state rows; see Close
 }
 
 // Empty reports whether there is nothing to do.
@@ -68,8 +70,8 @@ func (w *Work) Close() {
 
 // Plan reports what a run would do with the state. The shard need not be open.
 func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorState, error) {
-	// A staged sink may refuse its target, such as a file with other columns. As on a standby, it
-	// changes nothing before its first Recover.
+	// A staged sink can refuse its target, such as a file with other columns. Opening the sink is safe: as on a standby
+	// worker, it changes nothing before its first Recover.
 	staged := *s.Plan.Graph
 	staged.Nodes = slices.DeleteFunc(slices.Clone(staged.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Staged == nil })
 	sinks, err := dataflow.OpenSinks(&staged, s.Connector)
@@ -134,9 +136,9 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 		if len(p.Resume.Rewound) > 0 {
 			return shard.RewoundError(p.plan.Graph.Name, p.RecoveryScan)
 		}
-		p.Changelog = committed.ChangelogLoss{} // each shard's worker may have what that shard has lost
+		p.Changelog = committed.ChangelogLoss{} // the worker of each shard may have a checkpoint with that shard's lost records
 	}
-	if err := s.State.Close(); err != nil { // an earlier attempt may have used other names
+	if err := s.State.Close(); err != nil { // an earlier attempt may have used other stable names
 		return err
 	}
 	found, err := p.review(ctx, s.State.CheckpointsCover)
@@ -167,7 +169,7 @@ func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
 func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*planner, error) {
 	p, err := newPlanner(ctx, envOf(s, s.Log.Preview()), policy)
 	if err == nil {
-		s.Last.Dropped = nil // an earlier take-over may not have committed them
+		s.Last.Dropped = nil // an earlier take-over may have listed dropped state without committing the list
 		_, err = s.Last.Load(p.Recorded)
 	}
 	if err == nil {
@@ -179,8 +181,8 @@ func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*
 	return p, err
 }
 
-// previewIsOutdated reports whether a worker has applied an edit since a preview read the last epoch. The preview may then
-// have judged the new version's changelog by the old version's epoch.
+// previewIsOutdated reports whether a worker has applied an edit since this preview read the last epoch. The preview
+// may then have compared the new version's changelog with the old version's epoch, and must be repeated.
 func (p *planner) previewIsOutdated(ctx context.Context) bool {
 	found, err := p.topics.RecoveryScan(ctx, Resumes(p.policy))
 	if err != nil {
@@ -207,8 +209,9 @@ func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*plan
 	return plannerOf(env, found, policy), nil
 }
 
-// review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
-// for reading the whole changelog. covered reports whether checkpoints hold what the changelog has lost.
+// review returns what the run does with each operator's state, or a *StateLossError. It returns nil, without reading
+// the changelog, if the pipeline has never run or is unchanged. covered reports whether checkpoints hold the records
+// that the changelog has lost.
 func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.RecoveryScan) (bool, error)) (found []OperatorState, err error) {
 	if err := p.checkChangefeeds(); err != nil {
 		return nil, err
@@ -229,7 +232,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 	}
 	found, err = p.planAll(ctx)
 	if p.Changelog.Covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 || s.refill != nil }) {
-		// The epoch that rewrites the changelog would record old state as that of the new version.
+		// The epoch that rewrites the changelog would record the old state as the new version's state.
 		p.Changelog.Covered = false
 		found, err = p.planAll(ctx)
 	}
@@ -283,7 +286,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil {
 		return nil, nil, err
 	}
-	if s.Index == 0 { // which has the outboxes, and the sources outside the log
+	if s.Index == 0 { // shard 0 has the outboxes, and the sources outside the log
 		s.Discard(p.discardedOutboxes())
 		if err := p.commitBroken(ctx, s); err != nil {
 			return nil, nil, err
@@ -314,7 +317,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		return nil, nil, err
 	}
 	w := p.schedule(found)
-	if err := s.LoadEpoch(p.Recorded); err != nil { // without the state that is dropped
+	if err := s.LoadEpoch(p.Recorded); err != nil { // load again, now without the dropped state
 		return nil, nil, err
 	}
 	if b := p.setBack; b != nil {
@@ -334,12 +337,13 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	}
 	w.reopen(s)
 	if w.Empty() {
-		w.replays = nil // it holds the whole splits topic
+		w.replays = nil // frees the records of the splits topic
 	}
 	return p.RecoveryScan, w, nil
 }
 
-// reviewShard checks a take-over within a layout of several shards. What concerns the whole pipeline waits for the cut.
+// reviewShard checks a take-over within a layout of several shards. Changes that concern the whole pipeline wait until
+// the shards have reached a cut.
 func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	if lost := slices.DeleteFunc(p.planOutboxes(), func(s OperatorState) bool { return !s.Refused }); len(lost) > 0 {
 		return &StateLossError{Pipeline: p.plan.Graph.Name, Lost: lost}
@@ -362,7 +366,8 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	return cmp.Or[error](err, broken)
 }
 
-// schedule drops the state that may be dropped, warns, and returns the remaining work.
+// schedule lists the state that may be dropped in the next epoch, logs the plan's warnings, and returns the remaining
+// work.
 func (p *planner) schedule(found []OperatorState) *Work {
 	w := &Work{replays: p.replays, acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
 	p.last.Dropped = append(p.last.Dropped, p.past.abandoned()...)
@@ -392,7 +397,8 @@ func (p *planner) schedule(found []OperatorState) *Work {
 	return w
 }
 
-// markStale makes the next epoch record the verdicts. A rebuild then clears those of its operators.
+// markStale makes the next epoch record which operators are stale, and why. A rebuild then clears the verdicts on the
+// operators that it rebuilds.
 func (p *planner) markStale(found []OperatorState) {
 	for _, s := range found {
 		for _, n := range s.stale {
@@ -432,7 +438,7 @@ func (p *planner) reportSources() {
 	gone := committed.RemovedSources(p.Recorded, p.last.Names)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		if query := p.past.queryOf(name); query != "" && query != name {
-			continue // it had only the query's constants
+			continue // the source supplied only the query's constant rows
 		}
 		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])
