@@ -66,7 +66,7 @@ type Epoch struct {
 	provenances map[nodeID]provenance
 	published   *publishedLosses // nil after a change of those
 
-	rereads redrive.Rereads // see rereads.go
+	rereads redrive.Rereads // see source_redrive.go
 
 	Rewinds   outputs.Rewinds   // see Record; the map is replaced, never changed
 	Refreshes outputs.Refreshes // likewise
@@ -332,7 +332,7 @@ func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connec
 }
 
 // A recreated topic has the same name, but committed offsets and state do not match its records.
-// So every epoch records the IDs of its topics, and the pipeline stops if one changes; but see recreated.go and restored.go.
+// So every epoch records the IDs of its topics, and the pipeline stops if one changes; but see recovery_recreated_topics.go and recovery_restored_topics.go.
 
 // checkTopicID compares a topic's ID with the recorded one and stores it for the next epoch.
 func (c *Epoch) checkTopicID(topic string, id [16]byte) error {

@@ -38,7 +38,7 @@ type Fingerprints struct {
 	Held map[string]string `json:"held,omitempty"`
 	// Paths holds, for each reader of tables, a hash of the way to each input and one of its own expressions. Columns
 	// holds a hash of each computed column of an aggregate, whose state outlasts their edits. Streams holds, for each
-	// input, a hash of the way that the stored rows of a stream have come. All are by stable name; see paths.go.
+	// input, a hash of the way that the stored rows of a stream have come. All are by stable name; see fingerprint_paths.go.
 	// Paths also has the pathBehindResults of each sink, by targetID.
 	Paths   map[string][]string          `json:"paths,omitempty"`
 	Columns map[string]map[string]string `json:"columns,omitempty"`

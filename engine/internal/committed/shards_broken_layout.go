@@ -19,7 +19,7 @@ import (
 //
 //  1. The shard that finds the damage takes shard 0's transactional ID, and marks the layout as broken.
 //  2. No shard takes over or repeats an epoch in a broken layout.
-//  3. Shard 0 fences all shards, so their last commits are final, and gathers those; see lossyrecovery.go.
+//  3. Shard 0 fences all shards, so their last commits are final, and gathers those; see shards_lossy_recovery.go.
 
 // BrokenLayout is the error of a take-over that cannot continue a layout of several shards.
 type BrokenLayout struct {

@@ -5,66 +5,11 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/log/client"
 )
-
-// An intake is read like any source topic, with offsets in the pipeline's group. Only its name is
-// special: it follows the source's stable name, and so depends on the last epoch.
-
-// intakeSpec returns the settings of an intake's topic.
-func intakeSpec(topic string) client.TopicSpec {
-	spec := TrimmedSpec(topic, 1)
-	spec.Tuning["max.message.bytes"] = strconv.Itoa(connector.IntakeMaxBatchBytes)
-	return spec
-}
-
-// intakeNames returns the stable names of the sources that have an intake.
-func (c *Epoch) intakeNames() (names []string) {
-	for _, n := range c.plan.Intakes() {
-		names = append(names, c.StableName(n))
-	}
-	return names
-}
-
-// RemovedIntakes returns the stable names of the intakes that the last epoch had, and that no source reads now.
-func (c *Epoch) RemovedIntakes(last *Record) []string {
-	now := c.intakeNames()
-	return slices.DeleteFunc(slices.Clone(last.Intakes), func(as string) bool { return slices.Contains(now, as) })
-}
-
-// Intake returns the intake of a stable name, as far as this epoch has read it.
-func (r *Record) Intake(p *plan.Plan, as string) plan.Intake {
-	topic := p.IntakeTopic(as)
-	return plan.Intake{Topic: topic, Read: r.Offsets[client.TopicPartition{Topic: topic}.String()]}
-}
-
-// intakesAfter returns the stable names that the sources with an intake have after an epoch. It returns none
-// if their `was` contradict each other, which Epoch.Load reports.
-func intakesAfter(p *plan.Plan, last *Record) map[*dsl.Node]string {
-	names, err := nameNodes(p.Graph, last.Names, last.Dropped)
-	if err != nil {
-		return nil
-	}
-	found := map[*dsl.Node]string{}
-	for _, n := range p.Intakes() {
-		found[n] = names[dsl.Source.String()][n.Name].As
-	}
-	return found
-}
-
-// nameIntakes tells the plan the stable names after an epoch, and reports whether a topic has changed.
-func (l *Log) nameIntakes(last *Record) (changed bool) {
-	for n, as := range intakesAfter(l.plan, last) {
-		changed = l.plan.NameIntake(n, as) || changed
-	}
-	return changed
-}
 
 // Follower keeps up with the epochs of whichever worker runs the pipeline. One goroutine at a time uses it.
 type Follower struct {

@@ -19,7 +19,7 @@ import (
 //
 //  1. If the topic has all records that were read, it is the same input, and only the recorded ID changes.
 //  2. Otherwise the state has rows that no replay finds. With consent the source continues at the first new record,
-//     and the old topic becomes a former input, as in recreated.go.
+//     and the old topic becomes a former input, as in recovery_recreated_topics.go.
 //  3. One commit does that for all partitions. So shards first drain to a cut, under the old ID and without reading.
 
 // AwaitsCut reports whether a shard must read no source, since a topic was restored during its layout.

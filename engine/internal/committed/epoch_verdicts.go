@@ -6,7 +6,7 @@ import (
 
 // A node is stale if it is not what a fresh start would have made it, and neither its file nor its state
 // shows that any longer. So the epoch that learns of it records a verdict, which later epochs repeat until
-// the node is rebuilt or gone. For sources and sinks, see outside.go.
+// the node is rebuilt or gone. For sources and sinks, see epoch_verdicts_connectors.go.
 
 // Verdict is what is wrong with a stale node.
 type Verdict struct {

@@ -10,8 +10,8 @@ import (
 // provenance is what a node's state or target was computed from, and what it lacks. Neither the file nor the state
 // shows that, and it must outlast any number of edits. It is a side record, which only a single shard changes.
 type provenance struct {
-	Inputs []Input      `json:"inputs,omitempty"` // see inputs.go
-	Losses []StateLoss  `json:"losses,omitempty"` // see losses.go
+	Inputs []Input      `json:"inputs,omitempty"` // see state_provenance_inputs.go
+	Losses []StateLoss  `json:"losses,omitempty"` // see state_provenance_losses.go
 	Spared *plan.Spared `json:"spared,omitempty"`
 }
 

@@ -22,13 +22,13 @@ import (
 // compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
 //	epoch                   the last full record of an epoch; see Record
-//	mark//delta…            what has moved since; see delta.go
+//	mark//delta…            what has moved since; see epoch_record_delta.go
 //	layout                  which shard has what, once the pipeline has been distributed; see shards.go
 //	split/<source>/<split>  position and watermark of a split that has no group offset
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
-//	mark///<key>            a side record; see side.go
+//	mark///<key>            a side record; see epoch_side_records.go
 //	sink/<name>             handle of a staged sink's last Prepare
-//	provisional/<name>/<n>  see provisional.go
+//	provisional/<name>/<n>  see sink_provisional_rows.go
 //	missed/<operator>       the redrive.Misses of its last rebuild
 //	stale/<kind>/<name>     the Verdict on a source or sink, or on an operator that has stopped a run
 //
@@ -199,10 +199,10 @@ type Recorded struct {
 	sourceTopics map[string]string // see sourceTopicIDs
 	groupOffsets map[client.TopicPartition]client.Committed
 
-	adopted        []string // topics; see recreated.go
+	adopted        []string // topics; see recovery_recreated_topics.go
 	beforeAdoption *Record  // Epoch as it was committed; nil unless a topic is adopted or restored
 
-	// See restored.go.
+	// See recovery_restored_topics.go.
 	restored      map[string]string // by topic: its gap in words, or ""
 	frozen        []string          // topics that await a cut
 	committedSide sideRecords       // nil if side is as it was committed
