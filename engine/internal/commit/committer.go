@@ -179,7 +179,7 @@ func (c *Committer) Resolve(ctx context.Context, end func(ctx context.Context, i
 	}
 	c.Txn.Reset()
 	c.State.Abort()
-	return true, c.tell(func(p Participant) error { return p.Aborted(ctx) })
+	return true, c.notifyParticipants(func(p Participant) error { return p.Aborted(ctx) })
 }
 
 // Reset forgets the open epoch, when the last commit has been loaded from the log.
@@ -236,14 +236,14 @@ func (c *Committer) endTransaction(ctx context.Context, o *committed.Outcome) er
 func (c *Committer) apply(ctx context.Context, e *Epoch) error {
 	c.Last.Advance(e.Outcome)
 	c.Txn.Reset()
-	err := c.tell(func(p Participant) error { return p.Committed(ctx, e) })
+	err := c.notifyParticipants(func(p Participant) error { return p.Committed(ctx, e) })
 	c.Progress.Life.Committed(e.began, e.commitBegan)
 	c.Spans.EndEpoch(spans.Epoch{Number: e.Outcome.Epoch, Rows: e.Rows(), Began: e.began, CommitBegan: e.commitBegan})
 	return err
 }
 
-// tell passes an outcome to every participant, also after one has failed.
-func (c *Committer) tell(outcome func(Participant) error) error {
+// notifyParticipants passes an outcome to every participant, also after one has failed.
+func (c *Committer) notifyParticipants(outcome func(Participant) error) error {
 	var errs []error
 	for _, p := range c.participants {
 		if err := outcome(p); err != nil {

@@ -16,8 +16,8 @@ type changeChunk struct {
 	partitions [][]client.Message
 }
 
-// keep returns a copy of b, or nil for nil.
-func (c *changeChunk) keep(b []byte) []byte {
+// copyBytes returns a copy of b, or nil for nil.
+func (c *changeChunk) copyBytes(b []byte) []byte {
 	if b == nil {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (w *TaskWriter) AppendChanges(state *statestore.Task) (changed bool, err er
 		for int(partition) >= len(c.partitions) {
 			c.partitions = append(c.partitions, nil)
 		}
-		c.partitions[partition] = append(c.partitions[partition], client.Message{Partition: partition, TimestampMs: now, Key: c.keep(key), Value: c.keep(value)})
+		c.partitions[partition] = append(c.partitions[partition], client.Message{Partition: partition, TimestampMs: now, Key: c.copyBytes(key), Value: c.copyBytes(value)})
 		changed = true
 		if len(c.text) < changeChunkBytes {
 			return nil

@@ -52,7 +52,7 @@ type Epoch struct {
 
 	Names          StableNames
 	Dropped        []string          // see Record
-	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
+	mustCommit     bool              // no epoch has recorded names, dropped and fingerprints yet
 	upstreamHashes map[string]string // see Record
 	formerGrids    map[string]int64  // see Record
 	stale          Verdicts          // see Record
@@ -72,9 +72,9 @@ type Epoch struct {
 	Refreshes outputs.Refreshes // likewise
 	Reopened  []string          // likewise
 
-	setBack []*dsl.Node // see Recorded
-	loaded  Record      // as Load has found it
-	interim *Record     // what the next epoch records instead; see Switch
+	setBack      []*dsl.Node // see Recorded
+	loaded       Record      // as Load has found it
+	switchRecord *Record     // what the next epoch records instead; see Switch
 
 	beforeAdoption *Record // see Recorded
 
@@ -89,17 +89,17 @@ type Epoch struct {
 
 // versioned is the part of an Epoch that an Outcome copies and changes, and that its commit replaces.
 type versioned struct {
-	CommitID   string // identifies the commit: its number, and the take-over that made it
-	history    History
-	deltas     deltas
-	Handles    map[string][]byte     // the latest of every staged sink, by node name
-	refreshed  time.Time             // when all positions were last committed
-	emitted    map[string]int64      // see Record
-	ended      map[string]bool       // see Record
-	Unfinished map[string]Unfinished // by stable name
-	EndFlush   bool                  // an end-of-input flush has committed a part of its results
-	Outboxes   map[string]Outbox     // by stable name; the map is replaced, never changed
-	sourceUIDs map[string]UID        // likewise
+	CommitID         string // identifies the commit: its number, and the take-over that made it
+	history          History
+	deltas           deltas
+	Handles          map[string][]byte     // the latest of every staged sink, by node name
+	positionsRenewed time.Time             // when all positions were last committed
+	emitted          map[string]int64      // see Record
+	ended            map[string]bool       // see Record
+	Unfinished       map[string]Unfinished // by stable name
+	EndFlush         bool                  // an end-of-input flush has committed a part of its results
+	Outboxes         map[string]Outbox     // by stable name; the map is replaced, never changed
+	sourceUIDs       map[string]UID        // likewise
 
 	SinkWatermarks map[sinkwatermark.Target]int64 // likewise; a part of CommitID
 
@@ -139,14 +139,14 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.restored, c.frozen = log.restored, log.frozen
 	c.loadSideRecords(log)
 	c.indexes = nil
-	c.interim = nil
+	c.switchRecord = nil
 	c.forgotten = nil
 	c.history = log.Epoch.History()
 	c.Layout = log.Layout
 	c.Lockstep = log.Epoch.Lockstep
 	c.nextLayout = nil
 	c.Fingerprints = c.presentFingerprints(log)
-	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) || log.beforeAdoption != nil ||
+	c.mustCommit = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) || log.beforeAdoption != nil ||
 		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints) ||
 		c.integersChanged(log.Epoch.Fingerprints))
 	c.positions, c.Handles = map[SplitKey]SplitState{}, map[string][]byte{}
@@ -187,7 +187,7 @@ func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
 	c.CommitID = s.offsets[c.Home()].Metadata
 	c.SinkWatermarks = sinkwatermark.CommittedIn(c.CommitID)
-	c.refreshed = time.Time{}
+	c.positionsRenewed = time.Time{}
 	c.Changelog = s.Recorded.Epoch.Changelog
 	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
 		c.Changelog.Ends = nil

@@ -22,7 +22,7 @@ const refreshEvery = time.Hour
 
 // NeedsCommit reports whether an epoch must commit even if it has changed nothing.
 func (c *Epoch) NeedsCommit() bool {
-	return c.renamed || len(c.newSide)+len(c.forgotten) > 0 || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
+	return c.mustCommit || len(c.newSide)+len(c.forgotten) > 0 || len(c.topicSplits) > 0 && time.Since(c.positionsRenewed) >= refreshEvery
 }
 
 // Writer appends to the transaction of the open epoch.
@@ -59,11 +59,11 @@ type Outcome struct {
 	moved     map[SplitKey]SplitState // likewise; a split that is forgotten is not Known
 	offsets   map[client.TopicPartition]client.Committed
 
-	verdicts map[string]Verdict // those that change
-	side     sideRecords        // likewise
-	rises    map[SplitKey]*eventtime.IndexUpdate
-	lockstep *Lockstep
-	layout   *layout.Layout // if the epoch commits one
+	verdicts     map[string]Verdict // those that change
+	side         sideRecords        // likewise
+	indexUpdates map[SplitKey]*eventtime.IndexUpdate
+	lockstep     *Lockstep
+	layout       *layout.Layout // if the epoch commits one
 }
 
 // Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
@@ -74,7 +74,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	next.Handles = maps.Clone(c.Handles)
 	return &Outcome{
 		Epoch: number, versioned: next, last: c, w: w, began: time.Now(), marks: splitMarks{}, offsets: map[client.TopicPartition]client.Committed{},
-		moved: map[SplitKey]SplitState{}, side: sideRecords{}, rises: map[SplitKey]*eventtime.IndexUpdate{},
+		moved: map[SplitKey]SplitState{}, side: sideRecords{}, indexUpdates: map[SplitKey]*eventtime.IndexUpdate{},
 	}
 }
 
@@ -89,8 +89,8 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error
 	position, watermark := now.Position, now.Watermark
 	key := SplitKey{source.Name, split}
 	was := o.last.Position(source, split)
-	if o.began.Sub(o.last.refreshed) >= refreshEvery {
-		o.refreshed = o.began
+	if o.began.Sub(o.last.positionsRenewed) >= refreshEvery {
+		o.positionsRenewed = o.began
 	} else if was.Known && bytes.Equal(was.Position, position) && was.Watermark == watermark && was.Superseded == now.Superseded && was.Finished == now.Finished {
 		return nil
 	}
@@ -112,9 +112,9 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error
 // AddEpoch writes the epoch's own record. watermarks are those that keyed operators have finished.
 func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
-	if c.interim != nil {
-		c.interim.Epoch, c.interim.Terms = o.Epoch, o.history
-		return o.writeRecord(c.interim)
+	if c.switchRecord != nil {
+		c.switchRecord.Epoch, c.switchRecord.Terms = o.Epoch, o.history
+		return o.writeRecord(c.switchRecord)
 	}
 	if err := o.addVerdicts(); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 			}
 			r.Offsets[tp.String()] = at
 			_, restored := c.restored[tp.Topic]
-			if o.refreshed.IsZero() && (restored || at != c.loaded.Offsets[tp.String()]) { // a take-over has moved it, and no task has reported it yet
+			if o.positionsRenewed.IsZero() && (restored || at != c.loaded.Offsets[tp.String()]) { // a take-over has moved it, and no task has reported it yet
 				o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: sinkwatermark.WithHold(offsetmeta.Format(o.Epoch, s.Watermark), s.Hold)}
 			}
 			if s.Watermark != columnar.MinTime {
@@ -216,7 +216,7 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 func (c *Epoch) Advance(o *Outcome) {
 	c.versioned = o.versioned
 	c.Changelog = o.changelog
-	c.renamed = false
+	c.mustCommit = false
 	c.forgotten = nil
 	c.advancePositions(o)
 	c.advanceMarks(o)

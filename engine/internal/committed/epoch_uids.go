@@ -32,7 +32,7 @@ func (c *Epoch) UIDs() map[*dsl.Node]connectors.UID {
 		}
 	}
 	for _, n := range c.plan.Outboxes() {
-		if box, ok := c.Outboxes[c.StableName(n)]; ok && !c.renamed { // or it may be new
+		if box, ok := c.Outboxes[c.StableName(n)]; ok && !c.mustCommit { // or it may be new
 			uids[n] = connectors.UID(box.UID)
 		}
 	}

@@ -31,7 +31,7 @@ func (c *Epoch) MarkStale(n *dsl.Node, v Verdict) {
 	if c.stale[kind] == nil {
 		c.stale[kind] = map[string]Verdict{}
 	}
-	c.stale[kind][c.StableName(n)], c.renamed = v, true
+	c.stale[kind][c.StableName(n)], c.mustCommit = v, true
 }
 
 func (c *Epoch) clearVerdict(n *dsl.Node) {

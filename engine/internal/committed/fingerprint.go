@@ -403,8 +403,8 @@ func (c *Epoch) Rebuilt(n *dsl.Node) {
 	if hash := programHash(n); hash != "" {
 		c.Fingerprints.Programs[as] = hash
 	}
-	c.noteRebuild(n)
-	c.noteForgetting(n)
+	c.recordRebuild(n)
+	c.recordForgottenWindows(n)
 	c.clearVerdict(n)
 	c.SetOutsideVerdict(n, connectors.Verdict{})
 	if c.Fingerprints.Streams[as] != nil {

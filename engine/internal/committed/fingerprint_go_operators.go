@@ -16,7 +16,7 @@ func (c *Epoch) CodeMayDiffer(n *dsl.Node) bool {
 
 // programHash identifies the code and the settings of a Go operator. It is "" for any other.
 func programHash(n *dsl.Node) string {
-	if !evolves(n) { // spares most other operators an instance
+	if !migratesOwnState(n) { // spares most other operators an instance
 		return ""
 	}
 	instance, _ := n.Op.New() // a run reports the error

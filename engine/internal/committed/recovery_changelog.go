@@ -155,7 +155,7 @@ func offsetRange(tp client.TopicPartition, from, until int64) string {
 func (c *Epoch) AcceptChangelog(loss *ChangelogLoss) {
 	c.Changelog.Starts = loss.starts
 	c.Changelog.Renewed = c.Number.Load() + 1
-	c.renamed = true
+	c.mustCommit = true
 }
 
 func changelogPartitions(p *plan.Plan) []client.TopicPartition {

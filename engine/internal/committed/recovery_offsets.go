@@ -105,7 +105,7 @@ func (l *Log) planResumption(ctx context.Context, s *RecoveryScan, policy Resume
 			if !exists {
 				break
 			}
-			if !l.reads(s.Recorded.Layout, tp) {
+			if !l.scansPartition(s.Recorded.Layout, tp) {
 				continue
 			}
 			offset, at, err := r.resume(s, f.Head, tp, l.readOnly || l.atLeastOnce)

@@ -52,17 +52,17 @@ func (l *Log) adoptTopics(ctx context.Context, s *RecoveryScan, topics map[strin
 		return err
 	}
 	for _, topic := range l.recreatedTopics(log.sourceTopics, log.Epoch) {
-		log.keepCommitted()
+		log.saveCommittedRecord()
 		log.adopted = append(log.adopted, topic)
-		log.Epoch.beginAgain(topics[topic], log.sourceTopics[topic])
-		s.keepSeeks(topic)
+		log.Epoch.resetToNewTopic(topics[topic], log.sourceTopics[topic])
+		s.dropEpochOffsets(topic)
 	}
 	return nil
 }
 
-// beginAgain sets all partitions of a new topic to offset 0, at the least watermark of the old one. It replaces the
+// resetToNewTopic sets all partitions of a new topic to offset 0, at the least watermark of the old one. It replaces the
 // maps that it changes.
-func (r *Record) beginAgain(t *client.Topic, id string) {
+func (r *Record) resetToNewTopic(t *client.Topic, id string) {
 	watermark := columnar.MaxTime
 	for tp := range r.OffsetsIn(t.Name) {
 		at, _ := r.Position(tp)

@@ -36,9 +36,9 @@ func (l *Log) followRestored(ctx context.Context, s *RecoveryScan, topics map[st
 		switch {
 		case plan.HasIntake(f.Head) || !restoredtopic.Is(t):
 		case log.Layout.Distributed() && !l.readOnly:
-			err = l.freeze(ctx, s, t.Name)
+			err = l.freezeRestored(ctx, s, t.Name)
 		case log.Recreated(Input{Topic: t.Name, TopicID: log.Epoch.TopicIDs[t.Name]}):
-			err = l.continueIn(ctx, s, t, policy)
+			err = l.continueInRestored(ctx, s, t, policy)
 		}
 		if err != nil {
 			return err
@@ -47,8 +47,8 @@ func (l *Log) followRestored(ctx context.Context, s *RecoveryScan, topics map[st
 	return nil
 }
 
-// freeze keeps a shard at its positions in the deleted topic, if any shard has read that one.
-func (l *Log) freeze(ctx context.Context, s *RecoveryScan, topic string) error {
+// freezeRestored keeps a shard at its positions in the deleted topic, if any shard has read that one.
+func (l *Log) freezeRestored(ctx context.Context, s *RecoveryScan, topic string) error {
 	log := s.Recorded
 	shards, err := l.Preview().readShards(ctx, log.Layout, nil)
 	for _, r := range append(shards, log.Epoch) {
@@ -62,14 +62,14 @@ func (l *Log) freeze(ctx context.Context, s *RecoveryScan, topic string) error {
 	return err
 }
 
-// continueIn shows the last epoch as if it had read the restored topic.
-func (l *Log) continueIn(ctx context.Context, s *RecoveryScan, t *client.Topic, policy ResumePolicy) error {
+// continueInRestored shows the last epoch as if it had read the restored topic.
+func (l *Log) continueInRestored(ctx context.Context, s *RecoveryScan, t *client.Topic, policy ResumePolicy) error {
 	ends, err := restoredtopic.Ends(ctx, l.client, t)
 	if err != nil {
 		return err
 	}
 	log := s.Recorded
-	log.keepCommitted()
+	log.saveCommittedRecord()
 	was, now := log.Epoch.TopicIDs[t.Name], log.sourceTopics[t.Name]
 	log.Epoch.TopicIDs = merged(log.Epoch.TopicIDs, map[string]string{t.Name: now})
 	lost := log.Epoch.limitTo(t.Name, ends)
@@ -93,20 +93,20 @@ func (l *Log) continueIn(ctx context.Context, s *RecoveryScan, t *client.Topic, 
 		log.Epoch.Highest = withoutTopic(log.Epoch.Highest, t.Name)
 	}
 	log.restored = merged(log.restored, map[string]string{t.Name: gap})
-	s.keepSeeks(t.Name)
+	s.dropEpochOffsets(t.Name)
 	return nil
 }
 
-// keepSeeks forgets the group's offsets in a new topic, except those that a user has set.
-func (s *RecoveryScan) keepSeeks(topic string) {
+// dropEpochOffsets forgets the group's offsets in a new topic, except those that a user has set.
+func (s *RecoveryScan) dropEpochOffsets(topic string) {
 	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, at client.Committed) bool {
 		_, _, foreign := offsetmeta.Parse(at.Metadata)
 		return tp.Topic == topic && foreign == nil
 	})
 }
 
-// keepCommitted must precede a change of l.Epoch that moves it to a new topic.
-func (l *Recorded) keepCommitted() {
+// saveCommittedRecord must precede a change of l.Epoch that moves it to a new topic.
+func (l *Recorded) saveCommittedRecord() {
 	if l.beforeAdoption == nil {
 		l.beforeAdoption = new(l.Epoch)
 	}

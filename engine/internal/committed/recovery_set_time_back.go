@@ -33,7 +33,7 @@ func (c *Epoch) SetTimeBack(s *RecoveryScan, sources []*dsl.Node, to int64) {
 	}
 	emitted := s.Recorded.Epoch.Emitted
 	for _, n := range c.plan.KeyedFrom(sources...) {
-		limit := eventtime.Sub(least, heldBefore(c.plan.Graph, n))
+		limit := eventtime.Sub(least, upstreamDelay(c.plan.Graph, n))
 		if n.Op.Timing != nil {
 			limit = Accepts(n, limit)
 		}
@@ -47,7 +47,7 @@ func (c *Epoch) SetTimeBack(s *RecoveryScan, sources []*dsl.Node, to int64) {
 // reads. It precedes AddSplit.
 func (o *Outcome) AddSetBack() error {
 	c := o.last
-	if c.interim != nil || !c.refreshed.IsZero() {
+	if c.switchRecord != nil || !c.positionsRenewed.IsZero() {
 		return nil
 	}
 	for _, source := range c.setBack {
@@ -73,8 +73,8 @@ func (c *Epoch) ReopenSpared(operators []*dsl.Node, to int64) {
 	}
 }
 
-// heldBefore returns by how much at most the operators upstream of n delay its watermark.
-func heldBefore(g *dsl.Graph, n *dsl.Node) (held int64) {
+// upstreamDelay returns by how much at most the operators upstream of n delay its watermark.
+func upstreamDelay(g *dsl.Graph, n *dsl.Node) (held int64) {
 	for up := range plan.Feeding(g, n) {
 		if up != nil && up != n && up.Kind == dsl.Operator && up.Op.Timing != nil {
 			held = eventtime.Add(held, up.Op.Timing.Hold)

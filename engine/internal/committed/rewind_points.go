@@ -93,7 +93,7 @@ func (c *Epoch) AddInputs(p *RewindPoint, source *dsl.Node) {
 
 // IsSettled reports whether the sinks have exactly what the operators' watermarks say.
 func (c *Epoch) IsSettled() bool {
-	return len(c.Unfinished)+len(c.ended)+len(c.Provisional) == 0 && !c.EndFlush && !c.HasLedgers && c.interim == nil
+	return len(c.Unfinished)+len(c.ended)+len(c.Provisional) == 0 && !c.EndFlush && !c.HasLedgers && c.switchRecord == nil
 }
 
 // NewRewindPoint returns the shard's part of a point at the last epoch, without any positions.
@@ -106,7 +106,7 @@ func (c *Epoch) NewRewindPoint() *RewindPoint {
 
 // AddRewindPoint records the shard's part of a point, and reports whether the epoch can do so.
 func (o *Outcome) AddRewindPoint(p *RewindPoint) bool {
-	if o.last.interim != nil {
+	if o.last.switchRecord != nil {
 		return false
 	}
 	level := bits.TrailingZeros64(p.Epoch)
@@ -177,7 +177,7 @@ func (o *Outcome) AddProducer(id int64) {
 	key := fmt.Sprint(producersPrefix, c.shard)
 	var p producers
 	switch known := c.sideRecord(key, &p); {
-	case c.interim != nil, slices.Contains(p.IDs, id):
+	case c.switchRecord != nil, slices.Contains(p.IDs, id):
 		return
 	case id < 0:
 		o.setSideRecord(key, nil)

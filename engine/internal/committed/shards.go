@@ -64,7 +64,7 @@ func home(p *plan.Plan, l *layout.Layout, shard int) client.TopicPartition {
 }
 
 // ChangeLayout makes the next epoch commit a layout, whose Epoch it sets.
-func (c *Epoch) ChangeLayout(next *layout.Layout) { c.nextLayout, c.renamed = next, true }
+func (c *Epoch) ChangeLayout(next *layout.Layout) { c.nextLayout, c.mustCommit = next, true }
 
 // AddShard records where a shard stands in the exchange, and its counters unless they are nil.
 func (o *Outcome) AddShard(at *Lockstep, stats []byte) error {
@@ -218,7 +218,7 @@ func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePoli
 	if !of.Distributed() {
 		return nil
 	}
-	all, cause, err := l.inspect(ctx, of, s.offsets)
+	all, cause, err := l.inspectShards(ctx, of, s.offsets)
 	switch {
 	case l.mayIgnore(err):
 		clear(s.offsets)
@@ -251,7 +251,7 @@ func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePoli
 		record.Outboxes, record.Records = nil, 0
 	}
 	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, _ client.Committed) bool {
-		return tp != shardPartition(l.plan, l.shard) && (tp.Topic == l.plan.ShardsTopic() || !l.reads(of, tp))
+		return tp != shardPartition(l.plan, l.shard) && (tp.Topic == l.plan.ShardsTopic() || !l.scansPartition(of, tp))
 	})
 	return nil
 }
@@ -259,8 +259,8 @@ func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePoli
 // ErrNoShare means that the layout has no such shard now.
 var ErrNoShare = errors.New("the layout has no share for this shard")
 
-// reads reports whether a recovery scan concerns a partition of a source's topic.
-func (l *Log) reads(of *layout.Layout, tp client.TopicPartition) bool {
+// scansPartition reports whether a recovery scan concerns a partition of a source's topic.
+func (l *Log) scansPartition(of *layout.Layout, tp client.TopicPartition) bool {
 	return l.readOnly || !of.Distributed() || of.Reader(tp.Topic, tp.Partition) == l.shard
 }
 

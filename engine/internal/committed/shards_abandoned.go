@@ -18,9 +18,9 @@ const Abandoned = "another version has ended the shards"
 // Record returns the epoch record of the cut.
 func (r *LossyRecovery) Record() Record { return r.record }
 
-// holdBack records that an operator has emitted nothing if no watermark has reached it. A rebuild would otherwise
+// recordNothingEmitted records that an operator has emitted nothing if no watermark has reached it. A rebuild would otherwise
 // take the results up to the sources' watermarks for written.
-func (r *LossyRecovery) holdBack(p *plan.Plan) {
+func (r *LossyRecovery) recordNothingEmitted(p *plan.Plan) {
 	nothing := map[string]int64{}
 	for as, name := range r.record.Names.Owners(dsl.Operator) {
 		if n := nodeThatWas(p, dsl.Operator, name); n != nil && n.Op.Timing != nil {
@@ -72,7 +72,7 @@ func recoveredBy(p *plan.Plan, hop layout.Hop) (operator string, ok bool) {
 		return hop.To, !slices.ContainsFunc(p.Graph.Nodes, func(o *dsl.Node) bool { return behind[o] && plan.EmitsChanges(o) })
 	}
 	t := n.Op.Timing
-	return hop.To, t != nil && len(n.Inputs) == 1 && (t.FirstStart != nil || t.Gap != 0 || evolves(n) && n.Op.Holds != nil)
+	return hop.To, t != nil && len(n.Inputs) == 1 && (t.FirstStart != nil || t.Gap != 0 || migratesOwnState(n) && n.Op.Holds != nil)
 }
 
 // neverDeletes reports whether n is an aggregate of a stream without windows. A refresh would not repeat a lost delete.

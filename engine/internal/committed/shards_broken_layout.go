@@ -32,9 +32,9 @@ func (b *BrokenLayout) Error() string { return b.Cause }
 // markerLag is ample time for a commit's markers to reach all of its partitions.
 const markerLag = time.Second
 
-// inspect returns the records of the shards that a recovery scan concerns, or what keeps one of them from continuing.
+// inspectShards returns the records of the shards that a recovery scan concerns, or what keeps one of them from continuing.
 // offsets are those of the group.
-func (l *Log) inspect(ctx context.Context, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) (all []Record, cause string, err error) {
+func (l *Log) inspectShards(ctx context.Context, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) (all []Record, cause string, err error) {
 	if of.Broken != "" {
 		return nil, of.Broken, nil
 	}
@@ -53,15 +53,15 @@ func (l *Log) inspect(ctx context.Context, of *layout.Layout, offsets map[client
 
 func (l *Log) findLostTopics(ctx context.Context, of *layout.Layout) (cause string, err error) {
 	for _, topic := range []string{l.plan.ShardsTopic(), l.plan.ExchangeTopic()} {
-		if gone, err := l.isGone(ctx, of, topic); gone || err != nil {
+		if gone, err := l.deletedSinceLayout(ctx, of, topic); gone || err != nil {
 			return fmt.Sprintf("topic %s was deleted while the shards used it", topic), err
 		}
 	}
 	return "", nil
 }
 
-// isGone reports whether a topic is not the one that a layout began with.
-func (l *Log) isGone(ctx context.Context, of *layout.Layout, topic string) (bool, error) {
+// deletedSinceLayout reports whether a topic is not the one that a layout began with.
+func (l *Log) deletedSinceLayout(ctx context.Context, of *layout.Layout, topic string) (bool, error) {
 	t, err := l.client.DescribeTopic(ctx, topic)
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return true, nil
@@ -124,7 +124,7 @@ func (l *Log) lacksRecord(of *layout.Layout, shard int, r *Record, offsets map[c
 
 // Intact reports whether a shard can repeat an epoch that has failed. It must have ended that epoch's transaction.
 func (l *Log) Intact(ctx context.Context, of *layout.Layout) (bool, error) {
-	if _, cause, err := l.inspect(ctx, of, nil); cause != "" || err != nil {
+	if _, cause, err := l.inspectShards(ctx, of, nil); cause != "" || err != nil {
 		return false, err
 	}
 	now, err := l.Preview().readSplits(ctx)

@@ -44,7 +44,7 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 		return nil, fmt.Errorf("%w: %s, and another worker has just ended them", connectors.ErrTransient, b.Cause)
 	}
 	var all []Record
-	blind, err := l.isGone(ctx, of, l.plan.ShardsTopic())
+	blind, err := l.deletedSinceLayout(ctx, of, l.plan.ShardsTopic())
 	if err == nil && !blind {
 		all, err = l.readShards(ctx, of, offsets)
 	}
@@ -66,7 +66,7 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 	s.mostEmitted = s.record.Emitted
 	s.record.Emitted, s.Lost = emitted, inTransit(l.plan, all)
 	if b.Cause == Abandoned {
-		s.holdBack(l.plan)
+		s.recordNothingEmitted(l.plan)
 		s.leaveToRebuild(l.plan, balanceOf(all))
 	} else {
 		s.record.Ended = nil // rows in flight are lost

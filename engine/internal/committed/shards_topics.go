@@ -30,7 +30,7 @@ func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error
 	specs := DistributedSpecs(l.plan)
 	next.TopicIDs = map[string]string{}
 	for _, spec := range specs {
-		t, err := l.ensureWide(ctx, spec)
+		t, err := l.ensureEnoughPartitions(ctx, spec)
 		if err != nil {
 			return err
 		}
@@ -48,8 +48,8 @@ func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error
 	return err
 }
 
-// ensureWide creates a topic unless it exists. One that someone else has created may have more partitions.
-func (l *Log) ensureWide(ctx context.Context, spec client.TopicSpec) (*client.Topic, error) {
+// ensureEnoughPartitions creates a topic unless it exists. One that someone else has created may have more partitions.
+func (l *Log) ensureEnoughPartitions(ctx context.Context, spec client.TopicSpec) (*client.Topic, error) {
 	switch has, err := l.Partitions(ctx, spec.Name); {
 	case errors.Is(err, client.ErrUnknownTopic):
 	case err != nil:

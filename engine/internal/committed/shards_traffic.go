@@ -36,7 +36,7 @@ func describeStageFrame(w io.Writer, n *dsl.Node) {
 	op := n.Op
 	fmt.Fprintf(w, "operator %q %q state %d key %q\n", n.Name, n.Verb, op.StateVersion, op.Key)
 	fmt.Fprintf(w, "positions %t before %t %t changes %v\n", op.Positions, op.Timing != nil, n.DecidesLate, op.Changes)
-	if !evolves(n) {
+	if !migratesOwnState(n) {
 		fmt.Fprintf(w, "layout %q\n", op.StateLayout)
 	}
 	if c := op.Combine; c.BetweenWorkers() {
@@ -45,8 +45,8 @@ func describeStageFrame(w io.Writer, n *dsl.Node) {
 	}
 }
 
-// evolves reports whether an operator can take up state of another layout by itself, without the work of a take-over.
-func evolves(n *dsl.Node) bool {
+// migratesOwnState reports whether an operator can take up state of another layout by itself, without the work of a take-over.
+func migratesOwnState(n *dsl.Node) bool {
 	op := n.Op
 	return op.ReadsLayout != nil && op.Combine == nil && n.Table == nil && (op.Timing == nil || op.Timing.FormerLayout == "")
 }
@@ -63,13 +63,13 @@ func Refits(p *plan.Plan, sent *layout.Traffic) (_ map[plan.Input]*plan.Refit, o
 		if len(was.Inputs) != len(n.Inputs) {
 			return nil, false
 		}
-		if evolves(n) && was.StateLayout != n.Op.StateLayout && n.Op.ReadsLayout(was.StateLayout) != nil {
+		if migratesOwnState(n) && was.StateLayout != n.Op.StateLayout && n.Op.ReadsLayout(was.StateLayout) != nil {
 			return nil, false
 		}
 		for i, columns := range was.Inputs {
 			in := plan.Input{Node: n, Index: i}
 			r, ok := p.RefitOf(in, columns)
-			if !ok || r != nil && r.Missing != nil && n.Op.Holds != nil && !evolves(n) { // its buffered rows lack them too
+			if !ok || r != nil && r.Missing != nil && n.Op.Holds != nil && !migratesOwnState(n) { // its buffered rows lack them too
 				return nil, false
 			}
 			if r != nil {

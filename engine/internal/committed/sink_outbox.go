@@ -91,8 +91,8 @@ func (o *Outbox) Backlog() (all Tally, waits bool) {
 	return all, waits
 }
 
-// succeed makes a new outbox continue where an earlier one has left the same target.
-func (o *Outbox) succeed(earlier Outbox) {
+// continueFrom makes a new outbox continue where an earlier one has left the same target.
+func (o *Outbox) continueFrom(earlier Outbox) {
 	delivered, target := false, ""
 	for _, p := range earlier.Partitions {
 		delivered, target = delivered || p.Done > p.Start, cmp.Or(target, p.Target)
@@ -228,7 +228,7 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 		box, known := gone[as]
 		keepRows, restarts := found.restarts[as]
 		if restarts {
-			box, last.renamed = box.restarted(), true
+			box, last.mustCommit = box.restarted(), true
 		}
 		if !known || box.Shape != ShapeOf(n) || found.OutboxLosses[as] != "" || restarts && !keepRows {
 			earlier := box
@@ -237,19 +237,19 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 				return fmt.Errorf("sink %s: prepare its outbox: %w", n.Name, err)
 			}
 			if earlier.Shape.Target == box.Shape.Target {
-				box.succeed(earlier)
+				box.continueFrom(earlier)
 			}
 			if n.Table != nil && last.Fingerprints.Targets[last.TargetID(n)].Sweep { // as for a sink that was removed and is back
 				box.Continues = true
 			}
-			last.renamed = true
+			last.mustCommit = true
 		}
 		now[as] = box
 		delete(gone, as)
 	}
 	for as := range gone {
 		l.logger.Info("no sink uses this outbox any longer; you can delete it", "topic", l.plan.OutboxTopic(as))
-		last.renamed = true
+		last.mustCommit = true
 	}
 	last.Outboxes = now
 	return nil

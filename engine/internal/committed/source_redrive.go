@@ -17,8 +17,8 @@ func (c *Epoch) MovedBack(split string, offset int64) {
 	}
 }
 
-// noteRebuild makes the next epoch record that an operator's state was computed from the input.
-func (c *Epoch) noteRebuild(n *dsl.Node) {
+// recordRebuild makes the next epoch record that an operator's state was computed from the input.
+func (c *Epoch) recordRebuild(n *dsl.Node) {
 	if c.plan.HasDeadLetters() {
 		c.rereads = c.rereads.WithRebuild(c.StableName(n), redrive.Rebuild{Epoch: c.Number.Load() + 1, Version: Version(c.plan)})
 	}

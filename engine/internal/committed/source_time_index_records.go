@@ -169,7 +169,7 @@ func describeTimeColumn(w io.Writer, source *dsl.Node, i int) {
 // AddIndexUpdate notes the event times of the rows that the epoch has read from a split. It accepts nil.
 func (o *Outcome) AddIndexUpdate(source *dsl.Node, split string, read *eventtime.IndexUpdate) {
 	if read != nil {
-		o.rises[SplitKey{source.Name, split}] = read
+		o.indexUpdates[SplitKey{source.Name, split}] = read
 	}
 }
 
@@ -198,7 +198,7 @@ func (o *Outcome) addIndex(source *dsl.Node, k SplitKey, offset int64) timeIndex
 	began, _ := c.positions[k].Offset() // it differs from the index's end after a seek
 	was := c.indexOf(source, tp)
 	x := was.movedTo(began)
-	if read := o.rises[k]; read != nil {
+	if read := o.indexUpdates[k]; read != nil {
 		x = x.extended(read, c.plan.Graph.Zone)
 	} else if !c.plan.Indexed(source) && offset > began {
 		x.end.Highest = c.impliedBy(source, o.position(k))

@@ -85,8 +85,8 @@ func (c *Epoch) HasForgotten(n *dsl.Node) bool {
 	return known && at == columnar.MinTime && n.Op.Timing == nil && plan.ReadsOnlyTables(n)
 }
 
-// noteForgetting sets HasForgotten for state that a backfill has computed.
-func (c *Epoch) noteForgetting(n *dsl.Node) {
+// recordForgottenWindows sets HasForgotten for state that a backfill has computed.
+func (c *Epoch) recordForgottenWindows(n *dsl.Node) {
 	as := c.StableName(n)
 	if plan.Forgets(n) {
 		c.emitted = merged(c.emitted, map[string]int64{as: columnar.MinTime})

@@ -53,15 +53,15 @@ func (c *Epoch) SetCalls(n *dsl.Node, calls []operator.Call) {
 	}
 	var losses []StateLoss
 	for _, l := range c.Losses(n) {
-		if l.Inherited || l.Columns == nil || l.follow(was, now) {
+		if l.Inherited || l.Columns == nil || l.remapColumns(was, now) {
 			losses = append(losses, l)
 		}
 	}
 	c.SetLosses(n, losses)
 }
 
-// follow gives a loss the present columns of its calls. It reports whether any is left.
-func (l *StateLoss) follow(was, now map[string]lateCall) bool {
+// remapColumns gives a loss the present columns of its calls. It reports whether any is left.
+func (l *StateLoss) remapColumns(was, now map[string]lateCall) bool {
 	var columns []string
 	for id, call := range was {
 		if slices.ContainsFunc(call.Entries, func(name string) bool { return slices.Contains(l.Columns, name) }) {

@@ -76,7 +76,7 @@ func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
 	if !eventtime.Time(since).IsZero() {
 		l.Since = new(since + (second-since%second)%second)
 	}
-	return c.heldBy(n, l)
+	return c.lossAsRecordedBy(n, l)
 }
 
 // unreadPrefix begins the keys of the side records SOURCE/SHARD, by which a shard says that it has skipped records.
@@ -136,8 +136,8 @@ func (c *Epoch) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
 	}
 }
 
-// heldBy returns a loss as a node records it.
-func (c *Epoch) heldBy(n *dsl.Node, l StateLoss) StateLoss {
+// lossAsRecordedBy returns a loss as a node records it.
+func (c *Epoch) lossAsRecordedBy(n *dsl.Node, l StateLoss) StateLoss {
 	l.Open = nil
 	if !plan.Windowed(n) {
 		return l
@@ -175,7 +175,7 @@ func (c *Epoch) leastWatermark(n *dsl.Node) int64 {
 func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 	for _, n := range operators {
 		p := c.provenanceOf(n)
-		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool { return !plan.Windowed(n) || !c.outlasts(l, n, again(n)) })
+		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool { return !plan.Windowed(n) || !c.affectsFinalWindow(l, n, again(n)) })
 		for i := range p.Losses {
 			p.Losses[i].Final = true
 		}
@@ -184,8 +184,8 @@ func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 	c.inheritLosses()
 }
 
-// outlasts reports whether a final window of an operator has a loss, and begins before a time.
-func (c *Epoch) outlasts(l StateLoss, n *dsl.Node, before int64) bool {
+// affectsFinalWindow reports whether a final window of an operator has a loss, and begins before a time.
+func (c *Epoch) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool {
 	at, known := c.EmittedBy(n)
 	switch t := plan.TimingOf(n); {
 	case l.Unread:
@@ -249,9 +249,9 @@ func (c *Epoch) inheritLosses() {
 	}
 }
 
-// passesBy reports whether a node does not inherit a loss. An aggregate gets a column that final windows lack from a
+// notInheritedBy reports whether a node does not inherit a loss. An aggregate gets a column that final windows lack from a
 // replay, and records its own loss for that.
-func (l StateLoss) passesBy(n *dsl.Node) bool {
+func (l StateLoss) notInheritedBy(n *dsl.Node) bool {
 	return l.Final && (copiesLosses(n) || l.Columns != nil && operator.CallStateOf(n.Op) != nil)
 }
 
@@ -270,14 +270,14 @@ func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 		for i, edges := range n.Inputs {
 			for _, e := range slices.DeleteFunc(slices.Clone(edges), plan.CarriesRejected) {
 				for _, l := range all[e.From] {
-					if l.passesBy(n) || slices.ContainsFunc(losses, l.is) {
+					if l.notInheritedBy(n) || slices.ContainsFunc(losses, l.is) {
 						continue
 					}
 					if plan.Keyed(n) && plan.IsTableInput(n, i) && !plan.ReadsOnlyTables(n) { // a row of any time can miss its partner
 						l.Since = nil
 					}
 					l.Inherited = true
-					losses = append(losses, c.heldBy(n, l))
+					losses = append(losses, c.lossAsRecordedBy(n, l))
 				}
 			}
 		}

@@ -52,7 +52,7 @@ func (c *Epoch) BeginSwitch(operators []*dsl.Node) (*Switch, error) {
 			r.Layouts[as] = replacing
 		}
 	}
-	c.interim = &r
+	c.switchRecord = &r
 	return s, nil
 }
 
@@ -67,14 +67,14 @@ func OriginalName(as string) string {
 // Deleted takes the abandoned names off the list of the next epoch.
 func (s *Switch) Deleted() {
 	abandoned := func(as string) bool { return slices.Contains(s.Abandoned, as) }
-	s.last.interim.Dropped = slices.DeleteFunc(s.last.interim.Dropped, abandoned)
+	s.last.switchRecord.Dropped = slices.DeleteFunc(s.last.switchRecord.Dropped, abandoned)
 	s.last.Dropped = slices.DeleteFunc(s.last.Dropped, abandoned)
 }
 
 // Finish makes the next epoch commit the switch. All that is recorded under an old name moves to the new one.
 func (s *Switch) Finish(w Writer) error {
 	c := s.last
-	c.interim = nil
+	c.switchRecord = nil
 	if len(s.Names) == 0 {
 		return nil
 	}

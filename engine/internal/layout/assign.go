@@ -27,22 +27,22 @@ func Assign(claims []Claim) *Roster {
 		d.Layout, d.Workers = Newer(d.Layout, c.Layout), append(d.Workers, c.Worker)
 	}
 	d.dropStaleClaims()
-	d.Constraints = decide(d.Workers, d.Layout)
+	d.Constraints = decideConstraints(d.Workers, d.Layout)
 	for shard := range d.ShardCount() {
 		d.shares = append(d.shares, d.share(shard))
 	}
-	d.keep()
-	d.fill(0, d.Running)
-	for d.relieve() {
+	d.freeDisallowed()
+	d.assignFree(0, d.Running)
+	for d.moveOneShard() {
 	}
-	d.fill(d.Running, d.ShardCount())
+	d.assignFree(d.Running, d.ShardCount())
 	for i := range d.Workers {
 		w := &d.Workers[i]
 		slices.Sort(w.Assigned)
 		w.Cold = d.IsCold(*w, d.claims[i].Warm)
 	}
 	if d.AnyVersion {
-		d.Constraints = decide(d.Workers, d.Layout) // the version is that of shard 0's holder
+		d.Constraints = decideConstraints(d.Workers, d.Layout) // the version is that of shard 0's holder
 	}
 	return &d.Roster
 }
@@ -70,8 +70,8 @@ func (d *draft) dropStaleClaims() {
 	}
 }
 
-// keep frees the shards that cannot stay where they are.
-func (d *draft) keep() {
+// freeDisallowed frees the shards that cannot stay where they are.
+func (d *draft) freeDisallowed() {
 	for i := range d.Workers {
 		w := &d.Workers[i]
 		slices.Sort(w.Assigned)
@@ -85,8 +85,8 @@ func (d *draft) keep() {
 	}
 }
 
-// fill assigns the free shards of a range.
-func (d *draft) fill(from, to int) {
+// assignFree assigns the free shards of a range.
+func (d *draft) assignFree(from, to int) {
 	for shard := from; shard < to; shard++ {
 		if holderOf(d.Workers, shard) < 0 {
 			d.give(shard, d.best(shard))
@@ -94,8 +94,8 @@ func (d *draft) fill(from, to int) {
 	}
 }
 
-// relieve moves one shard from a worker to another that has at least two fewer, and reports whether it could.
-func (d *draft) relieve() bool {
+// moveOneShard moves one shard from a worker to another that has at least two fewer, and reports whether it could.
+func (d *draft) moveOneShard() bool {
 	var shard, from, to, gap, warmth int
 	for i, w := range d.Workers {
 		for _, s := range w.Assigned {

@@ -20,8 +20,8 @@ type Constraints struct {
 	Target     int `json:"target"`     // the shards that these workers can run, one each
 }
 
-// decide returns the constraints for workers that are sorted by name and hold no shard twice.
-func decide(workers []Worker, l *Layout) Constraints {
+// decideConstraints returns the constraints for workers that are sorted by name and hold no shard twice.
+func decideConstraints(workers []Worker, l *Layout) Constraints {
 	current := slices.DeleteFunc(slices.Clone(workers), Worker.Released)
 	c := Constraints{Running: l.Count(), Partitions: current[0].Partitions, Limit: 1, Target: 1}
 	if i := holderOf(workers, 0); i >= 0 {

@@ -44,7 +44,7 @@ func (r *Roster) Find(name string) Worker {
 
 // OutdatedBy reports whether a layout could change the assignment.
 func (r *Roster) OutdatedBy(l *Layout) bool {
-	return Newer(r.Layout, l) != r.Layout && decide(r.Workers, l) != r.Constraints
+	return Newer(r.Layout, l) != r.Layout && decideConstraints(r.Workers, l) != r.Constraints
 }
 
 // IsCold reports whether a worker that has these partitions warm lacks some of a shard beyond the layout's.
@@ -62,7 +62,7 @@ func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 	if w.Stateless || w.Released() {
 		return nil
 	}
-	rank, standbys := r.rank(w)
+	rank, standbys := r.standbyRank(w)
 	now, next := Place(w.Partitions, running), Place(w.Partitions, r.Target)
 	for p := range now {
 		shard, wanted := int(now[p]), slices.Contains(w.Assigned, int(next[p]))
@@ -76,9 +76,9 @@ func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 	return partitions
 }
 
-// rank returns a standby's place among those of its version, and their number. Each version's standbys
+// standbyRank returns a standby's place among those of its version, and their number. Each version's standbys
 // cover all shards, because only one version can take over.
-func (r *Roster) rank(w Worker) (rank, standbys int) {
+func (r *Roster) standbyRank(w Worker) (rank, standbys int) {
 	standbys = 1
 	for _, other := range r.Workers {
 		if other.Name != w.Name && other.Version == w.Version && len(other.Assigned) == 0 {

@@ -172,7 +172,7 @@ func (s *Stream) Adopt(rows map[uint64]int) error {
 // number: the sink holds them, but a single run over the input would not have written them. It stops when
 // the epoch is full, and must be called in the following ones until it is done.
 func (s *Stream) Reconcile() (outdated int64, done bool, err error) {
-	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
+	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (sweepAction, error) {
 		entry, seen := page.Words()[at:], uint64(0)
 		if entry[seenIn] == s.book.endFlush {
 			seen = entry[copiesSeen]
@@ -197,7 +197,7 @@ func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) 
 	if watermark <= s.earliest {
 		return 0, true, nil
 	}
-	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
+	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (sweepAction, error) {
 		entry := page.Words()[at:]
 		if t := int64(entry[eventTime]); t >= watermark {
 			s.keeps = min(s.keeps, t)

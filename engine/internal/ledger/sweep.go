@@ -14,25 +14,25 @@ type pass struct {
 	done   bool
 }
 
-// fate is what a sweep does with an entry.
-type fate uint8
+// sweepAction is what a sweep does with an entry.
+type sweepAction uint8
 
 const (
-	keep    fate = iota
-	rewrite      // with the words that it now has in the page
+	keep    sweepAction = iota
+	rewrite             // with the words that it now has in the page
 	remove
 )
 
 // sweep continues the pass until it is done or the epoch is full. visit gets a copy of each entry. words
 // is the length of an entry without its blobs.
-func (e *entries) sweep(words int, visit func(page *statestore.Table, at statestore.Slot) (fate, error)) (done bool, err error) {
+func (e *entries) sweep(words int, visit func(page *statestore.Table, at statestore.Slot) (sweepAction, error)) (done bool, err error) {
 	p, t := &e.pass, e.family.Lookup(e.ns)
 	if p.done || t == nil {
 		return true, nil
 	}
 	c := &p.cursor
 	var changed []statestore.Slot
-	var fates []fate
+	var fates []sweepAction
 	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, From: p.from}); c.Next(); {
 		changed, fates = changed[:0], fates[:0]
 		for _, at := range c.Slots {
@@ -64,7 +64,7 @@ func (e *entries) sweep(words int, visit func(page *statestore.Table, at statest
 }
 
 // apply rewrites or removes the entries of t that have the given slots in a page.
-func (e *entries) apply(t *statestore.Table, words int, page *statestore.Table, slots []statestore.Slot, fates []fate) error {
+func (e *entries) apply(t *statestore.Table, words int, page *statestore.Table, slots []statestore.Slot, fates []sweepAction) error {
 	e.slots = slices.Grow(e.slots[:0], len(slots))[:len(slots)]
 	if err := t.UpsertFrom(page, slots, e.slots); err != nil {
 		return err

@@ -149,7 +149,7 @@ func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
 func (l *Table) Reconcile(write func(*columnar.Batch) error) (done bool, err error) {
 	out := tablerows.NewBuilder(l.schema, l.key, write)
 	var key []byte
-	done, err = l.sweep(tableWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
+	done, err = l.sweep(tableWords, func(page *statestore.Table, at statestore.Slot) (sweepAction, error) {
 		entry, base := page.Words()[at:], page.Blob(at, 0)
 		changed := l.book.endFlush != 0 && entry[changedIn] == l.book.endFlush
 		switch {

@@ -19,8 +19,8 @@ type rest struct {
 	slack       time.Duration // see dataflow.Link.Slack
 }
 
-// passing are the flags that ask for further epochs.
-const passing = exchange.Unfinished | exchange.Draining
+// moreEpochsFlags are the flags that ask for further epochs.
+const moreEpochsFlags = exchange.Unfinished | exchange.Draining
 
 // longestRest is how long shards rest at most. Watermarks that have moved meanwhile take an epoch for each keyed
 // operator, so together that is less than a commit in commit.IdleEvery.

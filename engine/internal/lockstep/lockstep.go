@@ -25,7 +25,7 @@ const (
 	// trimEvery is how often it deletes what it has read.
 	trimEvery = 10 * time.Second
 	// After calmEpochs without a crowded shard, the senders' share doubles.
-	calmEpochs, maxCrowding = 8, 8
+	calmEpochs, maxHalvings = 8, 8
 )
 
 // Env is what Peers works on.
@@ -69,13 +69,13 @@ type Peers struct {
 	writer *shuffle.Writer
 	reader *shuffle.Reader
 
-	draining bool
-	stepping bool
-	resumed  bool                // the open epoch is the first of an execution that continues its layout
-	next     *committed.Lockstep // what the open epoch commits
-	crowding int                 // the senders' share of an epoch is halved this often
-	calm     int                 // epochs since crowding has changed
-	rest     *rest               // nil unless the last epoch was empty
+	draining     bool
+	stepping     bool
+	resumed      bool                // the open epoch is the first of an execution that continues its layout
+	next         *committed.Lockstep // what the open epoch commits
+	halvings     int                 // the senders' share of an epoch is halved this often
+	sinceAdapted int                 // epochs since crowding has changed
+	rest         *rest               // nil unless the last epoch was empty
 
 	reported, trimmed time.Time
 }
@@ -128,7 +128,7 @@ func (p *Peers) Stepping() bool { return p.stepping }
 // Full reports whether the splits have sent some shard its share of an epoch. The receiver cannot shorten
 // its epoch, whose input is committed.
 func (p *Peers) Full() bool {
-	return p.Active() && p.writer.Sent() >= max(p.Txn.MaxBytes()/int64(p.shards)>>p.crowding, commit.MinEpochBytes)
+	return p.Active() && p.writer.Sent() >= max(p.Txn.MaxBytes()/int64(p.shards)>>p.halvings, commit.MinEpochBytes)
 }
 
 // ShortestEpoch returns how long an epoch should last at least.
@@ -159,7 +159,7 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 		}
 	}
 	p.rest, p.resumed = nil, false
-	if !changed(acks) && (b.Flags|heard.Any)&passing == 0 && !acks.Sweeping && !acks.Waiting && !c.Pausing {
+	if !changed(acks) && (b.Flags|heard.Any)&moreEpochsFlags == 0 && !acks.Sweeping && !acks.Waiting && !c.Pausing {
 		p.rest = &rest{b.Flags, heard.Any, link.Slack(acks, p.longestRest())}
 	}
 	p.next = &committed.Lockstep{Offsets: p.next.Offsets, Fronts: heard.Fronts, Balance: link.Balance(), Draining: p.draining, Quiet: quiet}
@@ -188,7 +188,7 @@ func (p *Peers) EndEpoch(ctx context.Context) (throttled bool) {
 	}
 	heard := p.Heard.Any
 	p.Heard = nil
-	p.adapt(heard&exchange.Crowded != 0)
+	p.adaptSendLimit(heard&exchange.Crowded != 0)
 	if time.Since(p.trimmed) >= trimEvery {
 		p.trimmed = time.Now()
 		p.Trim(ctx, p.Index, p.Last.Lockstep.Offsets)
@@ -196,12 +196,12 @@ func (p *Peers) EndEpoch(ctx context.Context) (throttled bool) {
 	return heard&exchange.Throttled != 0
 }
 
-// adapt halves the senders' share at once, and raises it slowly.
-func (p *Peers) adapt(crowded bool) {
-	switch p.calm++; {
+// adaptSendLimit halves the senders' share at once, and raises it slowly.
+func (p *Peers) adaptSendLimit(crowded bool) {
+	switch p.sinceAdapted++; {
 	case crowded:
-		p.crowding, p.calm = min(p.crowding+1, maxCrowding), 0
-	case p.calm >= calmEpochs:
-		p.crowding, p.calm = max(p.crowding-1, 0), 0
+		p.halvings, p.sinceAdapted = min(p.halvings+1, maxHalvings), 0
+	case p.sinceAdapted >= calmEpochs:
+		p.halvings, p.sinceAdapted = max(p.halvings-1, 0), 0
 	}
 }

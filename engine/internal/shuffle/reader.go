@@ -39,8 +39,8 @@ type Handler interface {
 	Take(offset int64, message []byte) error
 }
 
-// round is the reading of one epoch.
-type round struct {
+// epochRead is the reading of one epoch.
+type epochRead struct {
 	epoch    uint64
 	handler  Handler
 	begun    bool
@@ -56,7 +56,7 @@ func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers []
 		return nil, r.at, r.overtaken
 	}
 	cursor := r.cursors[epoch%2]
-	n := round{epoch: epoch, handler: h, parts: make([][]byte, r.shards), barriers: make([][]byte, r.shards), missing: r.shards}
+	n := epochRead{epoch: epoch, handler: h, parts: make([][]byte, r.shards), barriers: make([][]byte, r.shards), missing: r.shards}
 	for n.missing > 0 {
 		got, err := cursor.Next(ctx)
 		if err != nil {
@@ -67,7 +67,7 @@ func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers []
 				r.overtaken = fmt.Errorf("%s, offset %d: %w: it follows epoch %d too soon", cursor.Partition, r.records.Offset, ErrRecord, epoch)
 				break
 			}
-			if err := n.take(cursor.Partition, r.records.Offset, r.records.Value); err != nil {
+			if err := n.handleRecord(cursor.Partition, r.records.Offset, r.records.Value); err != nil {
 				return nil, r.at, err
 			}
 			r.at[epoch%2] = r.records.Offset + 1
@@ -80,7 +80,7 @@ func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers []
 	return n.barriers, r.at, nil
 }
 
-func (n *round) take(tp client.TopicPartition, offset int64, value []byte) error {
+func (n *epochRead) handleRecord(tp client.TopicPartition, offset int64, value []byte) error {
 	h, message, err := readHeader(value, len(n.barriers))
 	if err == nil && (h.epoch != n.epoch || n.barriers[h.sender] != nil) {
 		err = fmt.Errorf("%w: shard %d has sent it in epoch %d, but the rest of epoch %d is due", ErrRecord, h.sender, h.epoch, n.epoch)

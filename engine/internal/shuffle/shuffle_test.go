@@ -167,8 +167,8 @@ func FuzzRecord(f *testing.F) {
 	f.Add(append(header{isBarrier, 300, 1}.append(nil), "barrier"...))
 	f.Add(append(header{continues, 300, 0}.append(nil), "part"...))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		n := round{epoch: 300, handler: new(collected), parts: make([][]byte, 2), barriers: make([][]byte, 2), missing: 2}
-		if err := n.take(client.TopicPartition{}, 0, value); err != nil && !errors.Is(err, ErrRecord) {
+		n := epochRead{epoch: 300, handler: new(collected), parts: make([][]byte, 2), barriers: make([][]byte, 2), missing: 2}
+		if err := n.handleRecord(client.TopicPartition{}, 0, value); err != nil && !errors.Is(err, ErrRecord) {
 			t.Fatal(err)
 		}
 	})

@@ -33,17 +33,17 @@ type Writer struct {
 type receiver struct {
 	bytes atomic.Int64 // of the open epoch's messages
 
-	// turn keeps the parts of a message together, and guards value. Its holder may wait for the log,
+	// sending keeps the parts of a message together, and guards value. Its holder may wait for the log,
 	// and virtual time in tests stands still while another task waits for a sync.Mutex.
-	turn  wait.Lock
-	value []byte
+	sending wait.Lock
+	value   []byte
 }
 
 // NewWriter returns the writer of one of that many shards.
 func NewWriter(topic string, sender, shards int) *Writer {
 	w := &Writer{topic: topic, sender: sender, to: make([]receiver, shards)}
 	for shard := range w.to {
-		w.to[shard].turn = wait.NewLock()
+		w.to[shard].sending = wait.NewLock()
 	}
 	return w
 }
@@ -75,8 +75,8 @@ func (w *Writer) Sent() (most int64) {
 
 func (w *Writer) write(out Appender, h header, shard int, message []byte) error {
 	to, now := &w.to[shard], time.Now().UnixMilli()
-	to.turn.Acquire(context.Background()) // the holder's Append ends with the producer
-	defer to.turn.Release()
+	to.sending.Acquire(context.Background()) // the holder's Append ends with the producer
+	defer to.sending.Release()
 	for more := true; more; {
 		part, next := message[:min(len(message), partBytes)], h
 		if message = message[len(part):]; len(message) > 0 {
