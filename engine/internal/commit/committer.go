@@ -1,5 +1,6 @@
-// Package commit ends an epoch as one transaction of the log, and resolves what a failed commit has left.
-// Package shard decides when an epoch ends, and who may commit it.
+// Package commit commits an epoch as one transaction of the log, and resolves the outcome of a commit that has failed.
+// Committer drives the commit, Transaction limits what the tasks write, and a Participant holds a part of the epoch
+// outside the log. Package shard decides when an epoch ends, and which worker may commit it.
 package commit
 
 import (
@@ -19,13 +20,14 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Kind is who has written an epoch. It decides what Resolve must do after a failure.
+// Kind is what has written an epoch's records. It decides what Resolve must do after a failure.
 type Kind uint8
 
 const (
-	// Tasks is an epoch that ends with a barrier. The tasks make its state changes final when it is announced.
+	// Tasks is an epoch that ends with a barrier. The tasks make its state changes final when Announce is called.
 	Tasks Kind = iota
-	// SinksOnly is an epoch of a refresh or of deliveries. It can lie between an epoch of Tasks and its announcement.
+	// SinksOnly is an epoch that refreshes sinks or records the deliveries of outboxes. It can lie between the commit of
+	// an epoch of Tasks and the call of Announce for that epoch.
 	SinksOnly
 	// StateOnly is an epoch of changelog records or positions. After its failure the state is loaded again, so
 	// there is nothing to resolve.
@@ -44,14 +46,14 @@ type Epoch struct {
 	began, commitBegan time.Time
 }
 
-// State is the operators' state, whose open changes follow an epoch's outcome.
+// State is the operators' state. Its uncommitted changes are kept or undone according to an epoch's outcome.
 type State interface {
 	// Finalize ends an epoch that has committed. Unless keep is set, it undoes the operators' changes.
 	Finalize(keep bool)
 	Abort()
 }
 
-// Env is what a Committer works on.
+// Env holds the dependencies of a Committer.
 type Env struct {
 	Txn         *Transaction
 	Last        *committed.Epoch
@@ -84,8 +86,8 @@ type Committer struct {
 	Tentative bool
 
 	participants []Participant
-	began        time.Time // the open epoch
-	inDoubt      *Epoch    // its commit has an unknown outcome
+	began        time.Time // when the open epoch began
+	inDoubt      *Epoch    // an epoch whose commit has an unknown outcome, or nil
 	unannounced  bool      // an epoch has committed, but its state changes are not final yet
 	times        commitTimes
 }
@@ -95,7 +97,7 @@ func New(env Env, participants ...Participant) *Committer {
 	return &Committer{Env: env, participants: participants}
 }
 
-// Begin starts the open epoch's clock. Commit does so after an epoch without tasks.
+// Begin starts the open epoch's clock. Commit calls Begin itself after an epoch that is not of the kind Tasks.
 func (c *Committer) Begin() { c.began = time.Now() }
 
 // Began returns when the open epoch began.
@@ -112,7 +114,7 @@ func (c *Committer) ShortestEpoch(epochMin time.Duration) time.Duration {
 // Due reports whether a participant waits for a commit.
 func (c *Committer) Due() bool { return slices.ContainsFunc(c.participants, Participant.Due) }
 
-// HasChanges reports whether the open epoch changed anything but watermarks, or the last one must be recorded again.
+// HasChanges reports whether the open epoch changed anything but watermarks, or the last epoch must be recorded again.
 func (c *Committer) HasChanges(acks *dataflow.Acks) bool {
 	if len(c.Last.Unfinished)+len(acks.Unfinished)+len(acks.Entered) > 0 || c.Due() || acks.ReleasesReaders {
 		return true
@@ -161,9 +163,9 @@ func (c *Committer) Announce(e *dataflow.Epoch) {
 	e.Announce()
 }
 
-// Resolve brings state and participants to the last commit, after a failure has stopped the tasks. end must end
-// the open transaction, and return the ID of the log's last commit. Resolve returns false if that fails, or if
-// another worker has committed: the caller must then take the shard over again.
+// Resolve brings state and participants to the last commit, after a failure has stopped the tasks. The function end must
+// end the open transaction, and return the ID of the log's last commit. Resolve returns false if end fails, or if another
+// worker has committed. The caller must then take the shard over again.
 func (c *Committer) Resolve(ctx context.Context, end func(ctx context.Context, inDoubt bool) (id string, ok bool)) (bool, error) {
 	e := c.inDoubt
 	if c.unannounced {
@@ -232,7 +234,7 @@ func (c *Committer) endTransaction(ctx context.Context, o *committed.Outcome) er
 	return c.Txn.Log.Commit(ctx, c.Group(), o.Seal())
 }
 
-// apply makes a committed epoch the last one.
+// apply advances c.Last to an epoch that has committed, and notifies the participants.
 func (c *Committer) apply(ctx context.Context, e *Epoch) error {
 	c.Last.Advance(e.Outcome)
 	c.Txn.Reset()
@@ -242,7 +244,7 @@ func (c *Committer) apply(ctx context.Context, e *Epoch) error {
 	return err
 }
 
-// notifyParticipants passes an outcome to every participant, also after one has failed.
+// notifyParticipants calls outcome for every participant, even after a call has failed, and joins the errors.
 func (c *Committer) notifyParticipants(outcome func(Participant) error) error {
 	var errs []error
 	for _, p := range c.participants {
@@ -261,8 +263,9 @@ func (e *Epoch) Rows() (n int64) {
 	return n
 }
 
-// recordSteps adds to the outcome the steps that are left after a barrier. It returns the watermarks of
-// the operators that have emitted all results up to them, and the time of those that read the clock.
+// recordSteps adds to the outcome the operators that have results left to emit after the barrier. It returns the
+// watermark of each operator that has emitted all results up to its watermark. For an operator that reads the clock, it
+// returns the clock's time instead.
 func (e *Epoch) recordSteps() map[*dsl.Node]int64 {
 	if e.Acks.Reached == nil {
 		return nil // no task has run
@@ -270,7 +273,7 @@ func (e *Epoch) recordSteps() map[*dsl.Node]int64 {
 	finished, unfinished := map[*dsl.Node]int64{}, map[*dsl.Node]committed.Unfinished{}
 	for n, r := range e.Acks.Reached {
 		switch {
-		case e.Tentative: // it leaves nothing in the operators' state
+		case e.Tentative: // a tentative epoch leaves nothing in the operators' state
 		case e.Acks.Unfinished[n]:
 			unfinished[n] = committed.Unfinished{Watermark: r.Watermark, Tables: r.Tables, Loaded: r.Loaded}
 		default:

@@ -2,8 +2,8 @@ package commit
 
 import "time"
 
-// burstCommits is how many commits a quiet time saves up. One row can need several in a row: one for each
-// keyed operator among shards, and one for its delivery.
+// burstCommits is how many commits the budget saves up while the shard is idle. One row can need several commits in
+// succession: one for each keyed operator in a distributed pipeline, and one for its delivery.
 const burstCommits = 5
 
 // Budget is a token bucket that gains a commit in each Interval. The zero value sets no limit.
@@ -17,7 +17,7 @@ func (b *Budget) Wait(now time.Time) time.Duration {
 	return max(b.untilFull(now)-(burstCommits-1)*b.Interval, 0)
 }
 
-// Spend counts a commit. One that could not wait leaves no debt.
+// Spend counts a commit. A commit that could not wait for the budget leaves no debt.
 func (b *Budget) Spend(now time.Time) {
 	b.fullAt = now.Add(min(b.untilFull(now)+b.Interval, burstCommits*b.Interval))
 }

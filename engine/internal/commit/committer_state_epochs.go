@@ -11,8 +11,8 @@ import (
 // recordsPerTimestamp is how many records of a StateWriter share a timestamp. Reading the clock costs half as much as an append.
 const recordsPerTimestamp = 1024
 
-// StateWriter returns a function that appends a record to the changelog, after committing the open
-// epoch if that is full. CommitState must follow the last record.
+// StateWriter returns a function that appends a record to the changelog. The function first commits the open epoch if the
+// epoch is full. CommitState must follow the last record.
 func (c *Committer) StateWriter(ctx context.Context) committed.RecordFunc {
 	c.Begin()
 	w := c.Txn.NewWriter(ctx)
@@ -33,7 +33,7 @@ func (c *Committer) StateWriter(ctx context.Context) committed.RecordFunc {
 
 // CommitState commits a StateOnly epoch, with the positions of the splits that it moves.
 func (c *Committer) CommitState(ctx context.Context, moved ...dataflow.SplitReport) error {
-	if c.Last.Layout.Distributed() { // An epoch needs all shards. These records change no value, so a transaction will do.
+	if c.Last.Layout.Distributed() { // An epoch needs all shards. These records change no value, so a plain transaction will do.
 		defer c.Txn.Reset()
 		return c.Txn.Log.Commit(ctx, c.Group(), nil)
 	}

@@ -4,18 +4,17 @@ import (
 	"context"
 )
 
-// Participant is a feature that holds a part of each epoch outside the transaction.
-//
-// After Record it gets Committed or Aborted, unless the shard is taken over again. It can also get Aborted
-// without Record.
+// Participant is a feature that holds a part of each epoch outside the log's transaction, as a sink does in a two-phase
+// commit. After Record, the committer calls Committed or Aborted, unless the shard is taken over again. It can also call
+// Aborted without Record.
 type Participant interface {
 	// Due reports whether the epoch must commit, even without input.
 	Due() bool
 	// Record makes the participant's part durable, and adds it to the transaction. An error fails the commit.
 	Record(context.Context, *Epoch) error
-	// Committed makes that part visible. An error cannot undo the commit.
+	// Committed makes the participant's part visible. An error cannot undo the commit.
 	Committed(context.Context, *Epoch) error
-	// Aborted returns to the last commit.
+	// Aborted returns the participant to the last commit.
 	Aborted(context.Context) error
 }
 

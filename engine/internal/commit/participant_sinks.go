@@ -19,11 +19,12 @@ type Sinks struct {
 	NopParticipant
 	All  dataflow.Sinks
 	Last *committed.Epoch
-	// Retriable reports whether an error is transient. Retrying reports it, and returns the time until the retry.
+	// Retriable reports whether an error is transient. Retrying reports a transient error to the user, and returns the
+	// time until the retry.
 	Retriable func(error) bool
 	Retrying  func(cause error, failures int) time.Duration
 
-	handles map[*dsl.Node][]byte // that staged sinks have prepared for the latest commit
+	handles map[*dsl.Node][]byte // the handles that staged sinks have prepared for the latest commit
 }
 
 // Record prepares the staged sinks, and records their handles.
@@ -41,8 +42,8 @@ func (s *Sinks) Record(ctx context.Context, e *Epoch) error {
 	return nil
 }
 
-// Committed makes a committed epoch's rows visible in all sinks. Only an after-commit sink has
-// its rows now, so the pipeline waits while it fails transiently, until ctx ends.
+// Committed makes a committed epoch's rows visible in all sinks. A sink that writes after the commit holds the only copy
+// of its rows now. So while such a sink fails transiently, the pipeline waits and retries, until ctx ends.
 func (s *Sinks) Committed(ctx context.Context, _ *Epoch) error {
 	var errs []error // one failing sink must not keep the others from delivering
 	pending := slices.Collect(maps.Values(s.All))

@@ -20,9 +20,9 @@ import (
 // Transaction is the log's side of the open epoch: what has been written, and how much may be.
 type Transaction struct {
 	Log         Writer // nil before the first take-over; replaced only while no task runs
-	changelog   string // the topic
+	changelog   string // the name of the changelog topic
 	limits      epochLimits
-	codeStep    time.Duration             // how long a step may take with a program's code; 0 without any
+	codeStep    time.Duration             // how long a step may take if the pipeline calls a program's Go code; otherwise 0
 	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
 	Rejected    *Rejections
 	uncommitted atomic.Int64 // see Written
@@ -41,7 +41,7 @@ func NewTransaction(p *plan.Plan, epochMax time.Duration) *Transaction {
 // Written returns about how many bytes the epoch has written. It is 0 only if there are none.
 func (t *Transaction) Written() int64 { return t.uncommitted.Load() }
 
-// Topics yields the topics that sinks have written in any epoch, with their numbers of partitions.
+// Topics returns the topics that sinks have written in any epoch, with their numbers of partitions.
 func (t *Transaction) Topics() map[string]int32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,7 +63,7 @@ func (t *Transaction) Timeout() time.Duration { return t.limits.timeout }
 // Shrink makes epochs smaller and their timeout longer, after one has timed out with that many bytes acknowledged.
 func (t *Transaction) Shrink(written int64) { t.limits.timedOut(written) }
 
-// StartDeadline starts the time after which operators must end their step.
+// StartDeadline sets the deadline at which operators must end their step, which is their work in this epoch.
 func (t *Transaction) StartDeadline(epochMax time.Duration) {
 	step := t.limits.stepTime(epochMax)
 	t.deadline.Store(new(time.Now().Add(min(step, cmp.Or(t.codeStep, step)))))
@@ -102,14 +102,14 @@ type TaskWriter struct {
 	appended  int64 // bytes of keys, values and headers
 	uncounted int64 // bytes that are not in txn.uncommitted yet
 
-	partitions map[string]int32 // what it has added to txn.topics
+	partitions map[string]int32 // the entries that this writer has added to txn.topics
 
 	one     [1]client.Message // saves Append an allocation
 	changes changeChunk
 }
 
-// countSteps is the number of steps in which writers count up to the limit. The counter is
-// shared, so adding each record would move it from core to core.
+// countSteps is the number of increments in which writers count up to the limit. The counter is shared, so adding each
+// record would move its cache line from core to core.
 const countSteps = 4096
 
 // Partitions implements connectors.LogWriter.
@@ -169,7 +169,7 @@ func (w *TaskWriter) count(messages []client.Message) {
 	}
 }
 
-// Flush sends the records that wait, so that the next ones begin new batches.
+// Flush sends the records that wait, so that the next records begin new batches.
 func (w *TaskWriter) Flush() error { return w.txn.Log.Flush(w.ctx) }
 
 func (w *TaskWriter) TakeAppended() (n int64) {

@@ -7,10 +7,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// changeChunkBytes is how much a changeChunk collects: a run for each partition, within the processor's cache.
+// changeChunkBytes is how many bytes a changeChunk collects: enough for a run of records in each partition, and few
+// enough for the processor's cache.
 const changeChunkBytes = 32 << 10
 
-// changeChunk sorts changelog records by partition, since the log appends a run of one partition's under one lock.
+// changeChunk groups changelog records by partition, since the producer appends a run of records to one partition under
+// one lock.
 type changeChunk struct {
 	text       []byte // keys and values
 	partitions [][]client.Message
@@ -42,7 +44,7 @@ func (w *TaskWriter) AppendChanges(state *statestore.Task) (changed bool, err er
 	return changed, w.flushChanges(err)
 }
 
-// flushChanges empties the chunk, into the log unless there has been an error.
+// flushChanges appends the chunk's records to the changelog unless err is set, and empties the chunk in either case.
 func (w *TaskWriter) flushChanges(err error) error {
 	c := &w.changes
 	for i, run := range c.partitions {

@@ -23,8 +23,8 @@ const (
 // IdleEvery is how often a shard commits watermarks that have moved without any effect.
 const IdleEvery = time.Minute
 
-// newEpochLimits sets the timeout to twice the epoch duration plus a minute for the commit. A
-// longer one would keep consumers and a standby waiting for a dead worker's transaction.
+// newEpochLimits sets the timeout to twice the epoch duration plus a minute for the commit. A longer timeout would keep
+// consumers and a standby waiting for a dead worker's transaction.
 func newEpochLimits(epoch time.Duration, most int64) epochLimits {
 	return epochLimits{maxBytes: most, bytes: most, timeout: min(time.Minute+2*epoch, txnTimeoutMax)}
 }
@@ -74,17 +74,17 @@ func (c *commitTimes) median() time.Duration {
 	return sorted[n/2]
 }
 
-// shortestEpoch returns when an epoch may end because its input has caught up: after epoch_min, and
-// after the time of a commit, so that a slow log or sink gets fewer. Tasks pause during a commit.
-// If they need that time, they fall behind, and the next epoch lasts until they have caught up.
+// shortestEpoch returns how long an epoch must last before it may end because its input has caught up. That is at least
+// epoch_min, and at least the median time of a commit, so that a slow log or sink gets fewer commits. Tasks pause during
+// a commit. If they need that time, they fall behind, and the next epoch lasts until they have caught up.
 func (c *commitTimes) shortestEpoch(epochMin time.Duration) time.Duration {
 	return max(epochMin, time.Millisecond, c.median())
 }
 
-// EpochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows
-// that it closes, are freed only when it ends, and only then can rows be evicted.
+// EpochMemory limits an epoch to half of the state's free memory. An epoch's undo lists, and the committed windows that
+// it closes, are freed only when the epoch ends. Only then can rows be evicted.
 type EpochMemory struct {
-	least int64 // bytes in use
+	least int64 // the fewest bytes that have been in use during the epoch
 	seen  bool
 }
 
@@ -93,7 +93,7 @@ const epochMemoryMin = 1 << 20
 
 // Full reports whether the epoch has taken its share, given the state's present memory.
 func (m *EpochMemory) Full(used, limit int64) bool {
-	if !m.seen || used < m.least { // the tasks free the last epoch's memory after this one has begun
+	if !m.seen || used < m.least { // the tasks free the last epoch's memory after this epoch has begun
 		m.least, m.seen = used, true
 	}
 	return used-m.least > max((limit-m.least)/2, limit/16, epochMemoryMin)

@@ -62,14 +62,14 @@ func (r *Rejections) check(topic string, key, value []byte, headerCount int) err
 	return nil
 }
 
-// first returns the index and the error of the first message that fails check, or else their number.
+// first returns the index and the error of the first message that fails check. If all pass, it returns len(messages).
 func (r *Rejections) first(topic string, messages []client.Message) (int, error) {
 	if len(r.known) > 0 {
 		for i, m := range messages {
 			if err := r.check(topic, m.Key, m.Value, len(m.Headers)); err != nil {
 				return i, err
 			}
-			if r.known[r.hash(topic, m.Key, m.Value)] != nil { // it has passed because it has fewer headers
+			if r.known[r.hash(topic, m.Key, m.Value)] != nil { // the message has passed check only because it has fewer headers
 				messages[i].BatchHeader = nil
 			}
 		}

@@ -15,7 +15,7 @@ type Writer interface {
 	Partitions(ctx context.Context, topic string) (int32, error)
 	Flush(ctx context.Context) error
 	Unacknowledged() int64
-	// ProducerID returns that of the open transaction, or -1 if there are no transactions.
+	// ProducerID returns the producer ID of the open transaction, or -1 if there are no transactions.
 	ProducerID() int64
 	Close() error
 
@@ -23,9 +23,9 @@ type Writer interface {
 	Init(ctx context.Context) error
 	// Commit makes everything since the last commit visible, with the offsets.
 	Commit(ctx context.Context, g client.GroupMeta, offsets map[client.TopicPartition]client.Committed) error
-	// Abort discards everything since the last commit. After an error, only Init can.
+	// Abort discards everything since the last commit. If Abort fails, only Init can end the transaction.
 	Abort(ctx context.Context) error
-	// Abandon is Abort for a worker that may have been replaced: it fences nobody.
+	// Abandon is Abort for a worker that may have been replaced: it does not fence the worker's successor.
 	Abandon(ctx context.Context) error
 	// AwaitVisible waits until readers see what was committed last.
 	AwaitVisible(ctx context.Context) error
@@ -82,7 +82,7 @@ func (p *plainWriter) Commit(ctx context.Context, g client.GroupMeta, offsets ma
 	return p.client.CommitOffsets(ctx, g, offsets)
 }
 
-// Abort replaces the producer, because a failed one is unusable.
+// Abort replaces the producer, because a producer that has failed is unusable.
 func (p *plainWriter) Abort(context.Context) error {
 	err := p.Close()
 	p.Producer = p.client.NewProducer(p.options)

@@ -1,5 +1,3 @@
-// Package committed defines what an epoch records in the log, and reads it back: positions, watermarks, stable
-// names, and fingerprints of the pipeline that built the state. It notices what has happened to the log since.
 package committed
 
 import (
@@ -25,8 +23,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Epoch is what the engine knows about the last committed epoch. Every execution
-// starts from it. The coordinator owns it; other goroutines may only read number.
+// Epoch is what the engine knows about the last committed epoch. Every execution starts from it. It also collects the
+// changes that the next epoch will record. The shard's coordinator owns it; other goroutines may only read Number.
 type Epoch struct {
 	plan   *plan.Plan
 	shard  int
@@ -41,21 +39,21 @@ type Epoch struct {
 
 	positions   map[SplitKey]SplitState
 	marks       splitMarks
-	forgotten   []Forgotten // by the next epoch
+	forgotten   []Forgotten // the splits whose records the next epoch deletes
 	topicSplits map[SplitKey]client.TopicPartition
-	origins     map[string]Origin     // see Record
-	compactions map[string]Compaction // see Record
+	origins     map[string]Origin     // see Record.Origins
+	compactions map[string]Compaction // see Record.Compactions
 	topicIDs    map[string]string     // in hex, by topic name
-	restored    map[string]string     // see Recorded
-	frozen      []string              // see Recorded
+	restored    map[string]string     // see Recorded.restored
+	frozen      []string              // see Recorded.frozen
 	Changelog   Extent
 
 	Names          StableNames
-	Dropped        []string          // see Record
-	mustCommit     bool              // no epoch has recorded names, dropped and fingerprints yet
-	upstreamHashes map[string]string // see Record
-	formerGrids    map[string]int64  // see Record
-	stale          Verdicts          // see Record
+	Dropped        []string          // see Record.Dropped
+	mustCommit     bool              // names, fingerprints or the like have changed, so commit even without input
+	upstreamHashes map[string]string // see Record.UpstreamHashes
+	formerGrids    map[string]int64  // see Record.FormerGrids
+	stale          Verdicts          // see Record.Stale
 	Fingerprints   *Fingerprints     // as the next epoch records them
 
 	verdicts, newVerdicts map[string]Verdict // on sources and sinks, by key: as committed, and for the next epoch
@@ -64,46 +62,47 @@ type Epoch struct {
 	outdated      outdatedTopics
 
 	provenances map[nodeID]provenance
-	published   *publishedLosses // nil after a change of those
+	published   *publishedLosses // a cache; nil after the losses have changed
 
 	rereads redrive.Rereads // see source_redrive.go
 
-	Rewinds   outputs.Rewinds   // see Record; the map is replaced, never changed
-	Refreshes outputs.Refreshes // likewise
-	Reopened  []string          // likewise
+	Rewinds   outputs.Rewinds   // see Record.Rewinds; the map is replaced, never changed
+	Refreshes outputs.Refreshes // see Record.Refreshes; the map is replaced, never changed
+	Reopened  []string          // see Record.Reopened; the slice is replaced, never changed
 
-	setBack      []*dsl.Node // see Recorded
-	loaded       Record      // as Load has found it
-	switchRecord *Record     // what the next epoch records instead; see Switch
+	setBack      []*dsl.Node // see Recorded.setBack
+	loaded       Record      // the record that Load has found
+	switchRecord *Record     // unless nil, epochs repeat this record instead of writing their own; see Switch
 
-	beforeAdoption *Record // see Recorded
+	beforeAdoption *Record // see Recorded.beforeAdoption
 
-	unusedTopics []string // see Record
+	unusedTopics []string // see Record.UnusedTopics
 
-	deltasFromMs int64 // see Record
+	deltasFromMs int64 // see Record.DeltasFromMs
 	allowsDelta  bool  // see AllowDeltas
 
-	HasLedgers  bool                       // a sink is ahead of the state
-	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
+	HasLedgers  bool                       // an end-of-input flush has left a sink ahead of the state; see package ledger
+	Provisional map[string]provisionalRows // rows that an earlier release has flushed and no ledger has yet, by stable name
 }
 
-// versioned is the part of an Epoch that an Outcome copies and changes, and that its commit replaces.
+// versioned is the part of an Epoch that an Outcome copies and changes. When the epoch commits, the Outcome's copy
+// replaces the Epoch's.
 type versioned struct {
 	CommitID         string // identifies the commit: its number, and the take-over that made it
 	history          History
 	deltas           deltas
-	Handles          map[string][]byte     // the latest of every staged sink, by node name
+	Handles          map[string][]byte     // the latest handle of every staged sink, by node name
 	positionsRenewed time.Time             // when all positions were last committed
-	emitted          map[string]int64      // see Record
-	ended            map[string]bool       // see Record
+	emitted          map[string]int64      // see Record.Emitted
+	ended            map[string]bool       // see Record.Ended
 	Unfinished       map[string]Unfinished // by stable name
 	EndFlush         bool                  // an end-of-input flush has committed a part of its results
 	Outboxes         map[string]Outbox     // by stable name; the map is replaced, never changed
-	sourceUIDs       map[string]UID        // likewise
+	sourceUIDs       map[string]UID        // by stable name; the map is replaced, never changed
 
-	SinkWatermarks map[sinkwatermark.Target]int64 // likewise; a part of CommitID
+	SinkWatermarks map[sinkwatermark.Target]int64 // a part of CommitID; the map is replaced, never changed
 
-	indexes map[client.TopicPartition]timeIndex // likewise; nil until an epoch has committed since Load
+	indexes map[client.TopicPartition]timeIndex // replaced, never changed; nil until an epoch has committed since Load
 }
 
 // NewEpoch returns the epoch before a pipeline's first.
@@ -115,11 +114,11 @@ func NewEpoch(p *plan.Plan) *Epoch {
 	}
 }
 
-// AsShard makes an epoch and a log that are new those of one shard.
+// AsShard assigns a new Epoch and a new Log to one shard.
 func AsShard(c *Epoch, l *Log, shard int) { c.shard, l.shard = shard, shard }
 
-// Load maps the contents of the splits topic to the nodes of the current graph. It reports
-// whether the stable name of any operator differs from the one assumed so far.
+// Load maps the contents of the splits topic to the nodes of the current graph. It reports whether the stable name of any
+// operator differs from what StableName has returned so far.
 func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	for _, as := range log.Epoch.Dropped {
 		if !slices.Contains(c.Dropped, as) {
@@ -182,7 +181,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	return moved, nil
 }
 
-// ResumeAt continues from the epoch that a recovery scan has found, and that load has read.
+// ResumeAt continues from the epoch that a recovery scan has found. Load must have read the same scan.
 func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
 	c.CommitID = s.offsets[c.Home()].Metadata
@@ -191,7 +190,7 @@ func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Changelog = s.Recorded.Epoch.Changelog
 	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
 		c.Changelog.Ends = nil
-		c.AcceptChangelog(&s.Changelog) // the review has dropped all state, or rebuilds it
+		c.AcceptChangelog(&s.Changelog) // package upgrade has decided to drop all state, or to rebuild it
 	}
 	clear(c.topicIDs)
 	maps.Copy(c.topicIDs, s.Recorded.Epoch.TopicIDs)
@@ -201,7 +200,7 @@ func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	return c.checkTopicID(c.plan.ChangelogTopic(), changelogID)
 }
 
-// AddSplits notes which of a source's splits are partitions. It fails if their topic was recreated.
+// AddSplits remembers which of a source's splits are partitions of a topic. It fails if that topic was recreated.
 func (c *Epoch) AddSplits(source *dsl.Node, splits []connectors.Split) error {
 	topic := c.plan.SourceTopic(source)
 	if topic == "" {
@@ -237,10 +236,11 @@ type SplitState struct {
 	Finished   uint64 // the version of its data at which it was read to its end, or 0
 	Hold       sinkwatermark.Hold
 
-	epoch uint64 // of its record
+	epoch uint64 // the epoch that has recorded this state
 }
 
-// boundBy returns s with at least the watermark of its source's plan.AllSplits, unless that is older.
+// boundBy returns s with its watermark raised to the watermark of all, which is the state of the source's plan.AllSplits.
+// It returns s unchanged if s was recorded later than all.
 func (s SplitState) boundBy(all SplitState) SplitState {
 	if s.Known && all.Known && s.epoch <= all.epoch {
 		s.Watermark = max(s.Watermark, all.Watermark)
@@ -256,7 +256,8 @@ func (s SplitState) WatermarkOrMin() int64 {
 	return s.Watermark
 }
 
-// StableName returns a node's stable name, or the most likely one before load has run.
+// StableName returns the name under which a node's state and positions are stored. Before Load has run, it returns the
+// node's `was`, or else its name.
 func (c *Epoch) StableName(n *dsl.Node) string {
 	return cmp.Or(c.Names[n.Kind.String()][n.Name].As, n.Was, n.Name)
 }
@@ -292,8 +293,8 @@ func (c *Epoch) IsUnread(n *dsl.Node) bool {
 	return len(c.PositionsOf(n.Name)) == 0
 }
 
-// SourceWatermark returns the least committed watermark of a source's listed splits. If all
-// that were read are retired, it returns the highest of theirs.
+// SourceWatermark returns the least committed watermark of a source's listed splits. If no listed split has been
+// committed, because all splits that were read are retired, it returns the highest watermark of the retired splits.
 func (c *Epoch) SourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
 	watermark := columnar.MinTime
 	for key, at := range c.positions {
@@ -331,10 +332,11 @@ func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connec
 	return least
 }
 
-// A recreated topic has the same name, but committed offsets and state do not match its records.
-// So every epoch records the IDs of its topics, and the pipeline stops if one changes; but see recovery_recreated_topics.go and recovery_restored_topics.go.
+// A recreated topic has the same name, but committed offsets and state do not match its records. So every epoch records
+// the IDs of its topics, and the pipeline stops if an ID changes. The exceptions are in recovery_recreated_topics.go and
+// recovery_restored_topics.go.
 
-// checkTopicID compares a topic's ID with the recorded one and stores it for the next epoch.
+// checkTopicID compares a topic's ID with the recorded ID, and stores the ID for the next epoch.
 func (c *Epoch) checkTopicID(topic string, id [16]byte) error {
 	if id == [16]byte{} {
 		return nil // the cluster predates topic IDs
@@ -393,9 +395,9 @@ func (c *Epoch) LayoutHashes() map[string]string {
 	return hashes
 }
 
-// HasWholeRows reports whether the last epoch had an operator.Narrower with all columns of its present inputs.
+// HasWholeRows reports whether the last epoch's state of an operator.Narrower stores all columns of its present inputs.
 func (c *Epoch) HasWholeRows(n *dsl.Node) bool {
-	if c.loaded.Layouts == nil { // the first two releases recorded none
+	if c.loaded.Layouts == nil { // the first two releases recorded no layouts
 		return c.loaded.Epoch > 0 && (c.loaded.Names == nil || c.loaded.Names.Owners(dsl.Operator)[c.StableName(n)] != "")
 	}
 	return c.loaded.Layouts[c.StableName(n)] == layoutHash(n.Op.StateVersion, operator.WholeLayout(n.Op.StateLayout))

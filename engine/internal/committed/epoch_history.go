@@ -8,17 +8,15 @@ import (
 	"strconv"
 )
 
-// keptTerms is how many terms a History remembers, besides two for each shard. A checkpoint of an earlier
-// one is discarded, which only costs a longer restore.
+// keptTerms is how many terms a History remembers, besides two for each shard. A checkpoint of an older term is
+// discarded, which only costs a longer restore.
 const keptTerms = 16
 
-// History holds the last epoch that each recent term has committed.
+// History holds the last epoch that each recent term has committed. As in Raft, a term is the commits of one take-over.
 //
-// A log that was restored from a backup uses epoch numbers and offsets a second time. But it begins a new term
-// to do so, since every take-over does, and terms have random names. So a log has had a Commit if its history
-// has that term with at least that epoch. Releases that recorded no history share the term "".
-//
-// A History is replaced, never changed.
+// A log that was restored from a backup uses epoch numbers and offsets a second time. But it does so in a new term, since
+// every take-over begins a term, and terms have random names. So a log has had a Commit if its history has that term with
+// at least that epoch. Releases that recorded no history share the term "". A History is replaced, never changed.
 type History map[string]uint64
 
 // Commit names a committed epoch, and with it all that precedes it.
@@ -94,7 +92,8 @@ func (h History) after(epoch uint64) History {
 	return since
 }
 
-// orUnnamed returns h, or if an earlier release has recorded none, the history that ends at its epoch.
+// orUnnamed returns h. If h is empty because an earlier release has written the epoch, it returns a history in which the
+// term "" ends at that epoch.
 func (h History) orUnnamed(epoch uint64) History {
 	if len(h) == 0 && epoch > 0 {
 		return History{"": epoch}
@@ -105,7 +104,7 @@ func (h History) orUnnamed(epoch uint64) History {
 // History returns the commits up to the record's own.
 func (r *Record) History() History { return r.Terms.orUnnamed(r.Epoch) }
 
-// History returns the commits up to this epoch. A shard knows only its own since the layout began.
+// History returns the commits up to this epoch. Of the commits since the layout began, a shard knows only its own.
 func (c *Epoch) History() History { return c.history.orUnnamed(c.Number.Load()) }
 
 // LastCommit returns the last commit that can have changed a state partition.
@@ -116,7 +115,7 @@ func (c *Epoch) LastCommit(partition int32) Commit {
 	return c.History().last()
 }
 
-// shardCount returns the number of shards in the last layout, also if that has ended.
+// shardCount returns the number of shards in the last layout, even if that layout has ended. It is 0 without a layout.
 func (c *Epoch) shardCount() int {
 	if c.Layout == nil {
 		return 0

@@ -45,8 +45,8 @@ func writeTo(w Writer, tp client.TopicPartition, key string, v any) error {
 	return w.Append(tp.Topic, tp.Partition, time.Now().UnixMilli(), []byte(key), value)
 }
 
-// Outcome writes the records of the next epoch, and holds what they change if it commits. Its
-// methods are called in the order in which they stand here, and AddSteps before AddEpoch.
+// Outcome writes the records of the next epoch, and holds what they change if the epoch commits. Its methods must be
+// called in the order in which they appear in this file, and AddSteps before AddEpoch.
 type Outcome struct {
 	Epoch uint64
 	versioned
@@ -55,15 +55,15 @@ type Outcome struct {
 	w         Writer
 	began     time.Time
 	changelog Extent
-	marks     splitMarks              // those that change
-	moved     map[SplitKey]SplitState // likewise; a split that is forgotten is not Known
+	marks     splitMarks              // the marks that change
+	moved     map[SplitKey]SplitState // the splits that change; a split that is forgotten is not Known
 	offsets   map[client.TopicPartition]client.Committed
 
-	verdicts     map[string]Verdict // those that change
-	side         sideRecords        // likewise
+	verdicts     map[string]Verdict // the verdicts that change
+	side         sideRecords        // the side records that change
 	indexUpdates map[SplitKey]*eventtime.IndexUpdate
 	lockstep     *Lockstep
-	layout       *layout.Layout // if the epoch commits one
+	layout       *layout.Layout // nil unless the epoch commits a new layout
 }
 
 // Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
@@ -109,7 +109,8 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error
 	return o.last.write(o.w, splitRecordKey(SplitKey{o.last.StableName(source), split}), r)
 }
 
-// AddEpoch writes the epoch's own record. watermarks are those that keyed operators have finished.
+// AddEpoch writes the epoch's own record. watermarks holds, for each keyed operator, the watermark up to which it has
+// emitted all results.
 func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
 	if c.switchRecord != nil {
@@ -151,7 +152,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 			}
 			r.Offsets[tp.String()] = at
 			_, restored := c.restored[tp.Topic]
-			if o.positionsRenewed.IsZero() && (restored || at != c.loaded.Offsets[tp.String()]) { // a take-over has moved it, and no task has reported it yet
+			if o.positionsRenewed.IsZero() && (restored || at != c.loaded.Offsets[tp.String()]) { // a take-over has moved the offset, and no task has reported it yet
 				o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: sinkwatermark.WithHold(offsetmeta.Format(o.Epoch, s.Watermark), s.Hold)}
 			}
 			if s.Watermark != columnar.MinTime {
@@ -205,7 +206,8 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 	o.CommitID = sinkwatermark.WithCommitted(o.CommitID, o.SinkWatermarks)
 	o.CommitID = offsetmeta.WithOutdated(o.CommitID, c.Outdates())
 	o.CommitID = offsetmeta.WithEnds(o.CommitID, o.changelog.writtenSince(c.Changelog))
-	// The offset of the records' partition is unused. Commit its end so that tools show no lag.
+	// No reader uses the group's offset for the partition of epoch records. Commit the partition's end, so that tools
+	// show no lag.
 	home := c.Home()
 	o.offsets[home] = client.Committed{Offset: o.w.EndOffset(home), LeaderEpoch: -1, Metadata: o.CommitID}
 	maps.DeleteFunc(o.offsets, func(tp client.TopicPartition, _ client.Committed) bool { return slices.Contains(c.frozen, tp.Topic) })

@@ -35,8 +35,8 @@ import (
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
 
-// splitsPartition returns the splits topic's only partition. The group member assigned to it runs
-// the pipeline, and its offset metadata carries the epoch number.
+// splitsPartition returns the splits topic's only partition. The group member assigned to it runs the pipeline, and the
+// metadata of the group's offset for it carries the epoch number.
 func splitsPartition(p *plan.Plan) client.TopicPartition {
 	return client.TopicPartition{Topic: p.SplitsTopic()}
 }
@@ -45,15 +45,16 @@ func splitsPartition(p *plan.Plan) client.TopicPartition {
 type Record struct {
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
-	// AtMs is the Unix time of the commit. Earlier releases record neither that nor Reads.
+	// AtMs is the Unix time of the commit. Earlier releases record neither AtMs nor Reads.
 	AtMs int64 `json:"at_ms,omitempty"`
 	// Reads holds the Reading of each source's topic.
 	Reads map[string]Reading `json:"reads,omitempty"`
-	// Outdates has the topics of the RewoundOutputs. So a new reader finds those without reading every splits topic whole.
+	// Outdates lists the topics of the RewoundOutputs. So a new reader finds the rewinds of its topics without reading
+	// every pipeline's splits topic in full.
 	Outdates []string `json:"outdates,omitempty"`
 	// Terms is empty in the records of earlier releases; see Record.History.
 	Terms History `json:"terms,omitempty"`
-	// Watermarks are those of the partitions in Offsets that have one, in microseconds.
+	// Watermarks holds the watermark of each partition in Offsets that has a watermark, in microseconds.
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
 	// Highest holds the end of each partition's timeIndex.
 	Highest map[string]indexEntry `json:"highest,omitempty"`
@@ -64,11 +65,12 @@ type Record struct {
 	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 	Names    StableNames       `json:"names,omitempty"`
-	// Emitted holds each operator's emittedUntil, by stable name.
+	// Emitted holds the earliest event time that each operator still accepts, by stable name; see state_emitted.go.
 	Emitted map[string]int64 `json:"written,omitempty"`
 	// Ended holds the operators whose input has ended while other input goes on, by stable name.
 	Ended map[string]bool `json:"ended,omitempty"`
-	// FormerGrids holds the formerReach of the operators that have one, by stable name.
+	// FormerGrids holds the latest event time in each operator's windows of a former grid, by stable name; see
+	// state_former_grid.go.
 	FormerGrids map[string]int64 `json:"former_grids,omitempty"`
 	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
@@ -90,7 +92,7 @@ type Record struct {
 	Temporary bool `json:"temporary,omitempty"`
 	// Outboxes holds the progress of each sink's outbox, by stable name.
 	Outboxes map[string]Outbox `json:"outboxes,omitempty"`
-	// UIDs holds those of the sources that have asked for one, by stable name.
+	// UIDs holds the UID of each source that has asked for a UID, by stable name.
 	UIDs map[string]UID `json:"uids,omitempty"`
 	// Layouts holds a hash of each operator's state format, by stable name.
 	Layouts   map[string]string `json:"layouts,omitempty"`
@@ -101,16 +103,18 @@ type Record struct {
 	Intakes []string `json:"intakes,omitempty"`
 	// UnusedTopics lists the outboxes and intakes of removed sinks and sources, and a changelog without operators. They are deleted with the pipeline.
 	UnusedTopics []string `json:"unused_topics,omitempty"`
-	// Dropped lists the stable names of unused state that the changelog may still have. No operator gets them.
+	// Dropped lists the stable names of unused state that the changelog may still have. No operator gets one of these
+	// names.
 	Dropped []string `json:"dropped,omitempty"`
-	// Rewinding is the time, in microseconds, of a rewind of an earlier release that has replaced only a part of the state.
+	// Rewinding is set if an earlier release began a rewind and has replaced only a part of the state. It is the time to
+	// rewind to, in microseconds.
 	Rewinding *int64 `json:"rewinding,omitempty"`
 	// Rewinds marks the records of the sinks' topics that rewinds have outdated.
 	Rewinds outputs.Rewinds `json:"rewinds,omitempty"`
-	// Refreshes marks where the topics of tables last got all rows.
+	// Refreshes marks, in the topic of each table, where the sink last began to write all of the table's rows.
 	Refreshes outputs.Refreshes `json:"refreshes,omitempty"`
-	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind or an edit of its
-	// columns. Any other target has its TargetID.
+	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind or an edit of the
+	// table's columns. A target that is not a topic is listed by its TargetID.
 	Reopened []string `json:"reopened,omitempty"`
 	// DeltasFromMs is the Unix time from which epochs may write deltas. Earlier releases record none.
 	DeltasFromMs int64 `json:"deltas_from_ms,omitempty"`
@@ -194,17 +198,17 @@ type Recorded struct {
 	// provisional holds the rows of the last end-of-input flush, by sink.
 	provisional map[string]provisionalRows
 
-	// A recovery scan adds these, which are not from the topic:
+	// A recovery scan adds the remaining fields, which are not from the topic.
 	tableTopics  map[string]string // see tableTopicIDs
 	sourceTopics map[string]string // see sourceTopicIDs
 	groupOffsets map[client.TopicPartition]client.Committed
 
-	adopted        []string // topics; see recovery_recreated_topics.go
+	adopted        []string // source topics that the scan treats as new; see recovery_recreated_topics.go
 	beforeAdoption *Record  // Epoch as it was committed; nil unless a topic is adopted or restored
 
 	// See recovery_restored_topics.go.
-	restored      map[string]string // by topic: its gap in words, or ""
-	frozen        []string          // topics that await a cut
+	restored      map[string]string // by restored topic: a description of the records that it lacks, or ""
+	frozen        []string          // restored topics that the shards must not read until their next cut
 	committedSide sideRecords       // nil if side is as it was committed
 }
 
@@ -216,8 +220,8 @@ func NewRecorded() *Recorded {
 	}
 }
 
-// Apply applies one record. It ignores tombstones, which the engine writes only for marks and splits, and which
-// their reader has resolved.
+// Apply applies one record of the splits topic. It ignores tombstones: scanSplits has already applied the tombstones of
+// marks and splits.
 func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
@@ -287,7 +291,8 @@ func (l *Recorded) applySplit(rest string, value []byte) error {
 	return nil
 }
 
-// Position is Epoch.Position, by the stable name of the source. Splits has each split's own watermark.
+// Position is like Epoch.Position, but split.Source is the source's stable name. Unlike the entry in l.Splits, the
+// result's watermark is raised to the watermark of plan.AllSplits.
 func (l *Recorded) Position(split SplitKey) SplitState {
 	return l.Splits[split].boundBy(l.Splits[SplitKey{split.Source, plan.AllSplits}])
 }

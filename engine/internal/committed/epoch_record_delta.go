@@ -8,26 +8,28 @@ import (
 	"time"
 )
 
-// Most of a Record changes only at a deployment. So most epochs write a delta instead: the entries that differ from
-// the last full record. Compaction keeps the last of both, which together give the last epoch.
+// Most of a Record changes only at a deployment. So most epochs write a delta instead: the entries that differ from the
+// last full record. Compaction keeps the last full record and the last delta, which together give the last epoch.
 //
 //  1. A delta is written only if applying it gives exactly the epoch's record.
 //  2. A full record deletes the delta, in the same transaction.
 //  3. Earlier releases cannot read a delta. A pipeline that one of them has run therefore writes none for
 //     upgradeGrace, and a run that stops cleanly leaves none.
 
-// DeltaKey is the key of a delta. To an earlier release it is a mark of an invalid split: that stops with this
-// text while there is a delta, rather than take the full record for the last epoch.
+// DeltaKey is the key of a delta. An earlier release parses it as a mark of an invalid split. So while there is a delta,
+// that release stops with this text, and does not mistake the full record for the last epoch.
 const DeltaKey = markKind + "//delta, needs a newer release"
 
 const (
 	// upgradeGrace is how long workers of an earlier release can still take a pipeline over.
 	upgradeGrace = 7 * 24 * time.Hour
-	// MaxDeltas is how many follow a full record at most, so that a reader finds that near the topic's end.
+	// MaxDeltas is the most deltas that follow one full record, so that a reader finds the full record near the topic's
+	// end.
 	MaxDeltas = 256
 )
 
-// delta holds the fields of a Record that move. Its maps have only the entries that differ from those of epoch Base.
+// delta holds the fields of a Record that change from epoch to epoch. Its maps have only the entries that differ from the
+// full record of epoch Base.
 type delta struct {
 	Base       uint64                `json:"base"`
 	Epoch      uint64                `json:"epoch"`
@@ -68,7 +70,7 @@ func changedEntries[V any](was, now map[string]V) map[string]V {
 	return changed
 }
 
-// movingEntries counts the entries of the maps that a delta has too.
+// movingEntries counts the entries in the record's maps that a delta can change.
 func (r *Record) movingEntries() int {
 	return len(r.Terms) + len(r.Offsets) + len(r.Watermarks) + len(r.Highest) + len(r.Emitted) + len(r.Outboxes)
 }
@@ -116,13 +118,14 @@ func (r *Record) ApplyDelta(value []byte) error {
 
 // deltas is what has been written since the last full record.
 type deltas struct {
-	base  *Record // that record; nil if the next must be full too
-	fixed []byte  // encodeFixed of it
+	base  *Record // the last full record; nil if the next record must be full too
+	fixed []byte  // encodeFixed of base
 	count int
-	bytes int // with those of the full record
+	bytes int // size of the full record and all its deltas
 }
 
-// loadDeltas sets the time from which epochs may write deltas. An earlier release drops it from the record.
+// loadDeltas sets the time from which epochs may write deltas. An earlier release drops that time from the record, so a
+// record without it starts upgradeGrace again.
 func (c *Epoch) loadDeltas(log *Recorded) {
 	c.deltas, c.allowsDelta = deltas{}, false
 	if log.hasDelta {
@@ -178,14 +181,14 @@ func (o *Outcome) appendRecord(key string, value []byte) error {
 	return o.w.Append(o.last.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
 }
 
-// encode returns the delta for r, or nil if a full record is due. Deltas grow as more partitions move. Once one
-// exceeds the mean since the full record, starting over writes fewer bytes.
+// encode returns the delta for r, or nil if a full record is due. Deltas grow as more partitions move. Once a delta is
+// larger than the mean size of the records since the last full record, starting over writes fewer bytes.
 func (all *deltas) encode(r *Record) []byte {
 	if all.base == nil || all.count >= MaxDeltas || !bytes.Equal(encodeFixed(*r), all.fixed) {
 		return nil
 	}
 	d := deltaOf(all.base, r)
-	if applied := d.appliedTo(*all.base); applied.movingEntries() != r.movingEntries() { // a delta deletes none
+	if applied := d.appliedTo(*all.base); applied.movingEntries() != r.movingEntries() { // a delta cannot delete an entry
 		return nil
 	}
 	value := encodeSide(d)

@@ -9,19 +9,21 @@ import (
 	"strings"
 )
 
-// A side record is a JSON record of the splits topic that an epoch writes only if it has changed. Earlier releases
-// stop at an unknown kind of record, and drop an unknown field of the epoch's own. So it is stored as the mark of a
-// source without a name, which they keep and ignore. A reader must expect that they have committed since.
+// A side record is a JSON record of the splits topic that an epoch writes only if it has changed.
 //
-// A key that begins with KIND/NAME, where NAME is an operator's stable name, follows a Switch and is deleted with
-// that state. While the pipeline is distributed, only one shard may set each key.
+// Earlier releases stop at an unknown kind of record, and drop an unknown field of the epoch's own record. So a side
+// record is stored as the mark of a source without a name, which earlier releases keep and ignore. Code that reads a side
+// record must expect that an earlier release has committed epochs since the record was written.
+//
+// A key that begins with KIND/NAME, where NAME is an operator's stable name, is renamed by a Switch and deleted with that
+// operator's state. While the pipeline is distributed, only one shard may set each key.
 
 const sidePrefix = markKind + "///"
 
 // sideRecords holds side records by key. Among changes, nil is a delete.
 type sideRecords map[string][]byte
 
-// decodeSide reports whether there is a value, and into can hold it.
+// decodeSide decodes a side record, and reports whether the value exists and is valid.
 func decodeSide(value []byte, into any) bool {
 	return value != nil && json.Unmarshal(value, into) == nil
 }
@@ -37,7 +39,8 @@ func encodeSide(v any) []byte {
 	return value
 }
 
-// loadSideRecords leaves what the recovery scan has changed to the next epoch.
+// loadSideRecords loads the committed side records. Where the recovery scan has changed a record, the next epoch writes
+// the change.
 func (c *Epoch) loadSideRecords(log *Recorded) {
 	c.side, c.newSide = merged(log.side, log.committedSide), sideRecords{}
 	for key, was := range log.committedSide {
@@ -57,7 +60,7 @@ func (c *Epoch) sideValue(key string) []byte {
 	return c.side[key]
 }
 
-// sideRecord is Epoch.sideRecord for the last epoch.
+// sideRecord reads a side record as the recovery scan has it, and reports whether the record exists.
 func (l *Recorded) sideRecord(key string, into any) bool { return decodeSide(l.side[key], into) }
 
 // sideKeys returns the sorted keys of the next epoch's side records that have a prefix.
@@ -85,7 +88,7 @@ func (c *Epoch) setSideRecord(key string, v any) {
 	}
 }
 
-// setSideRecord is Epoch.setSideRecord for a change that an abort takes back.
+// setSideRecord is like Epoch.setSideRecord, but the change is discarded if the epoch aborts.
 func (o *Outcome) setSideRecord(key string, v any) {
 	if value := encodeSide(v); !bytes.Equal(value, o.last.side[key]) {
 		o.side[key] = value

@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// stableName is the name under which a node's state, positions and handles are stored. It is the
-// node's original name and survives renames. An operator gets another with new state; see Switch.
+// stableName is the name under which a node's state, positions and handles are stored. It is the node's original name and
+// survives renames. An operator gets a new stable name when its state is replaced; see Switch.
 //
-// Looking up `was` or the current name would lose state when a node is renamed twice, two nodes
-// swap names, or `was` is removed. So every epoch records the names, and `was` takes effect only
-// in the first epoch of the file that declares it.
+// Looking up `was` or the current name would lose state when a node is renamed twice, two nodes swap names, or `was` is
+// removed. So every epoch records the names, and `was` takes effect only in the first epoch of the pipeline file that
+// declares it.
 type stableName struct {
 	As  string `json:"as"`
 	Was string `json:"was,omitempty"` // `was` in the pipeline file

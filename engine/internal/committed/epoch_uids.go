@@ -32,15 +32,15 @@ func (c *Epoch) UIDs() map[*dsl.Node]connectors.UID {
 		}
 	}
 	for _, n := range c.plan.Outboxes() {
-		if box, ok := c.Outboxes[c.StableName(n)]; ok && !c.mustCommit { // or it may be new
+		if box, ok := c.Outboxes[c.StableName(n)]; ok && !c.mustCommit { // otherwise the outbox's UID may not be committed yet
 			uids[n] = connectors.UID(box.UID)
 		}
 	}
 	return uids
 }
 
-// AddUIDs gives a UID to each of these nodes that is a source and has none. Like its positions, a
-// source's UID outlasts its removal.
+// AddUIDs gives a UID to each of these nodes that is a source and has no UID. Like its positions, a source's UID stays
+// recorded after the source is removed.
 func (o *Outcome) AddUIDs(nodes []*dsl.Node) {
 	for _, n := range nodes {
 		as := o.last.StableName(n)

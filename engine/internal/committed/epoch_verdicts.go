@@ -4,14 +4,14 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// A node is stale if it is not what a fresh start would have made it, and neither its file nor its state
-// shows that any longer. So the epoch that learns of it records a verdict, which later epochs repeat until
-// the node is rebuilt or gone. For sources and sinks, see epoch_verdicts_connectors.go.
+// A node is stale if it differs from what a fresh start would have built, and neither the pipeline file nor its state
+// shows that any longer. So the epoch that learns of the difference records a verdict, which later epochs repeat until
+// the node is rebuilt or removed. For sources and sinks, see epoch_verdicts_connectors.go.
 
 // Verdict is what is wrong with a stale node.
 type Verdict struct {
 	Reason string `json:"reason"`
-	// Of a source or sink; see connectors.Verdict.
+	// Broken and Shared are copied from a connectors.Verdict.
 	Broken bool   `json:"broken,omitempty"`
 	Shared string `json:"shared,omitempty"`
 }

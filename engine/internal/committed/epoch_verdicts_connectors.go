@@ -5,8 +5,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// The verdict on a source or sink has a record of its own, because it must commit when no epoch can: while the
-// present file is refused, or while other shards are missing. So has that on an operator which has stopped a run.
+// A verdict records that a node is stale or broken; see epoch_verdicts.go. The verdict on a source or sink has a record
+// of its own, because it must commit when no epoch can: while the present pipeline file is refused, or while other shards
+// are missing. The verdict on an operator that has stopped a run is stored in the same way.
 
 const verdictKind = "stale"
 
@@ -48,7 +49,8 @@ func (c *Epoch) SetOutsideVerdict(n *dsl.Node, v connectors.Verdict) {
 // HasNewVerdicts reports whether a call of SetOutsideVerdict waits for its commit.
 func (c *Epoch) HasNewVerdicts() bool { return len(c.newVerdicts) > 0 }
 
-// WriteOutsideVerdict adds a verdict to a transaction that is no epoch. If that fails, the epoch must be loaded again.
+// WriteOutsideVerdict adds a verdict on a source or sink to a transaction that commits no epoch. If that transaction
+// fails, the Epoch must be loaded again.
 func (c *Epoch) WriteOutsideVerdict(w Writer, n *dsl.Node, v connectors.Verdict) error {
 	c.verdicts[c.verdictKey(n)] = c.recordOf(v)
 	return c.write(w, c.verdictKey(n), c.recordOf(v))

@@ -21,14 +21,15 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// An edit to a stream applies to later rows. An edit behind a table applies to all of its rows, since
-// each may be retracted later and must then match what its readers hold. So every epoch records, for
-// each reader of a table, a fingerprint of the path from the operator that stores the table.
+// An edit to a stream applies only to later rows. An edit downstream of a table applies to all of the table's rows, since
+// each row may be retracted later, and the retraction must then match what the table's readers hold. So every epoch
+// records a fingerprint for each operator or sink that reads a table. It is a hash of the path from the operator that
+// stores the table to that reader.
 
 // Fingerprints is the part of an epoch record that describes what the readers of tables hold.
 type Fingerprints struct {
 	Operators map[string]string       `json:"operators,omitempty"` // by stable name
-	Targets   map[string]TargetRecord `json:"targets,omitempty"`   // by targetID
+	Targets   map[string]TargetRecord `json:"targets,omitempty"`   // by TargetID
 	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
 	// Expressions holds the OwnExpressions that each table of a stream was built with, by stable name.
 	Expressions map[string]string `json:"expressions,omitempty"`
@@ -36,10 +37,10 @@ type Fingerprints struct {
 	Formats map[string]string `json:"formats,omitempty"`
 	// Held holds a hash of the columns that each operator's buffered rows are known to have, by stable name.
 	Held map[string]string `json:"held,omitempty"`
-	// Paths holds, for each reader of tables, a hash of the way to each input and one of its own expressions. Columns
-	// holds a hash of each computed column of an aggregate, whose state outlasts their edits. Streams holds, for each
-	// input, a hash of the way that the stored rows of a stream have come. All are by stable name; see fingerprint_paths.go.
-	// Paths also has the pathBehindResults of each sink, by targetID.
+	// Paths holds, for each operator that reads tables, a hash of the path to each input, followed by a hash of its own
+	// expressions. Columns holds a hash of each computed column of an aggregate, whose state survives edits of these
+	// columns. Streams holds, for each input, a hash of the path by which the stored rows of a stream have come. All
+	// three are by stable name; see fingerprint_paths.go. Paths also has the pathBehindResults of each sink, by TargetID.
 	Paths   map[string][]string          `json:"paths,omitempty"`
 	Columns map[string]map[string]string `json:"columns,omitempty"`
 	Streams map[string][]string          `json:"streams,omitempty"`
@@ -47,20 +48,22 @@ type Fingerprints struct {
 	Parts map[string]string `json:"parts,omitempty"`
 	// Selected holds, for each aggregate that is a part of a query, the names of the query's columns.
 	Selected map[string][]string `json:"selected,omitempty"`
-	// Programs holds the programHash of each Go operator that no other program has run since its rebuild, by stable name.
+	// Programs holds the programHash of each Go operator that has been rebuilt, by stable name. The entry ends when the
+	// operator runs with another build or other settings.
 	Programs map[string]string `json:"programs,omitempty"`
 	// IntegerQueries holds dsl.Graph.IntegerQueries. It is nil, and not empty, if an earlier release wrote the record.
 	IntegerQueries []string `json:"integer_queries,omitzero"`
-	// Assumed lists the operators and targets that are older than fingerprints, and so may have
-	// missed an edit.
+	// Assumed lists the operators and targets that existed before epochs recorded fingerprints. Their fingerprints are
+	// only assumed, since an edit may have gone unnoticed.
 	Assumed []string `json:"assumed,omitempty"`
 }
 
-// TargetRecord describes the rows in a sink's target. It is empty if no sink writes there any longer.
+// TargetRecord describes the rows in a sink's target, such as a topic or a database table. It is empty if no sink writes
+// there any longer.
 type TargetRecord struct {
-	Table string `json:"table,omitempty"` // stable name of the operator that stores them
-	Keys  string `json:"keys,omitempty"`  // while this stays, the table's state names every key
-	Rows  string `json:"rows,omitempty"`  // the fingerprint, or refreshing
+	Table string `json:"table,omitempty"` // stable name of the operator that stores the table
+	Keys  string `json:"keys,omitempty"`  // a hash; while it is unchanged, the table's state has every key of the target
+	Rows  string `json:"rows,omitempty"`  // the fingerprint, or Refreshing
 	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
 	// Bound tells whether the keys hold their window's "start" or "end". Earlier releases do not record it.
 	Bound string `json:"bound,omitempty"`
@@ -68,11 +71,12 @@ type TargetRecord struct {
 	KeyFormat string `json:"key_format,omitempty"`
 }
 
-// Refreshing stands for a fingerprint until a refresh is complete. So it begins again after a crash,
-// and after a return to the previous file.
+// Refreshing takes the place of TargetRecord.Rows until a refresh has written the whole table to the target. It matches
+// no fingerprint, so the refresh begins again after a crash, and after a return to the previous pipeline file.
 const Refreshing = "refreshing"
 
-// Equal reports whether o exists and says the same. It may be of an earlier release, which records less.
+// Equal reports whether o is not nil and has the same fingerprints as f. An earlier release, which records fewer fields,
+// may have written o.
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
@@ -96,8 +100,8 @@ func sameTarget(now, was TargetRecord) bool {
 	return was == now
 }
 
-// presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
-// that are not in it.
+// presentFingerprints returns the fingerprints of the present graph. It keeps an empty entry for each target of the last
+// epoch that no sink writes any longer.
 func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
@@ -156,8 +160,8 @@ func HeldRows(n *dsl.Node) operators.HeldRows {
 	return n.Op.Holds(wanted)
 }
 
-// tableTopicIDs returns the hex ID of each topic that a table is written to, where the cluster tells it.
-// A topic that does not exist has an ID that no other has. It also returns which of them were restored.
+// tableTopicIDs returns the hex ID of each topic that a table is written to, if the cluster has topic IDs. A missing
+// topic has the ID "none". The second result is true for the topics that were restored from a backup.
 func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, map[string]bool, error) {
 	ids, restored := map[string]string{}, map[string]bool{}
 	for _, n := range l.plan.TableSinks() {
@@ -177,8 +181,8 @@ func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, map[string]
 	return ids, restored, nil
 }
 
-// Assumes reports whether the node with the stable name as is older than its fingerprint, which is
-// recorded under id.
+// Assumes reports whether a node existed before its fingerprint was first recorded; see Fingerprints.Assumed. The node
+// has the stable name as, and its fingerprint is recorded under id.
 func (r *Record) Assumes(kind dsl.Kind, as, id string) bool {
 	if r.Fingerprints == nil {
 		return r.Names.Owners(kind)[as] != ""
@@ -215,7 +219,7 @@ func OwnExpressions(p *plan.Plan, n *dsl.Node) string {
 	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.Graph.Zone.String()) })
 }
 
-// TargetRecord returns the record of a table's sink that is up to date.
+// TargetRecord returns the record that a table's sink has once its target is up to date.
 func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
 	return c.targetRecord(sink, func(table *dsl.Node) string { return table.Op.StateLayout })
 }
@@ -248,15 +252,15 @@ func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) stri
 		} else if sink.Sink.TopicPrefix != "" { // another suffix puts a key into another topic
 			describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr })
 		}
-		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // its state can be empty, and so change freely, while the target is not
+		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // the operator's state can be empty, and so change freely, while the target has rows
 			io.WriteString(w, layoutOf(path.Origin))
 		}
 	})
 	return r
 }
 
-// describeKeyFormat writes the format of a topic's keys, since another format makes every key a new one. Releases
-// have recorded fingerprints without the registry's formats, so only TargetRecord.KeyFormat has these.
+// describeKeyFormat writes the format of a topic's keys, since another format changes every key. Earlier releases have
+// recorded fingerprints without the schema registry's formats, so only TargetRecord.KeyFormat covers these formats.
 func describeKeyFormat(w io.Writer, sink *dsl.Node) {
 	v := sink.Config.Values["key_format"]
 	if sink.Verb == "topic" && v.Set && !slices.Contains([]string{"avro", "protobuf", "json_schema"}, v.Sub.Get("name").Text) {
@@ -264,8 +268,8 @@ func describeKeyFormat(w io.Writer, sink *dsl.Node) {
 	}
 }
 
-// pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns. For a query
-// that leaves out the names and the order of its select list.
+// pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns. For a SQL query, the
+// hash leaves out the names and the order of the select list.
 func (c *Epoch) pathBehindResults(sink *dsl.Node) string {
 	_, path := plan.PathTo(sink.Inputs[0][0]).Results()
 	return digest(func(w io.Writer) {
@@ -296,7 +300,7 @@ func describeSink(w io.Writer, sink *dsl.Node) {
 	describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr || v.Type == spec.ExprMap })
 }
 
-// describePath writes what decides a path's rows. Of the nodes' names, only the table's stable one does.
+// describePath writes what decides a path's rows. It writes no node's name except the stable name of the table.
 func (c *Epoch) describePath(w io.Writer, path plan.TablePath) {
 	if plan.Keyed(path.Origin) {
 		fmt.Fprintf(w, "table %q %q\n", c.StableName(path.Origin), path.Edges[0].Schema().Names())
@@ -327,13 +331,13 @@ func describeNotes(w io.Writer, notes []operators.Note, zone string) {
 	}
 }
 
-// describeConfig writes the settings that the file states, or those of them that are wanted. Defaults
-// are left out, so that a new setting changes no fingerprint.
+// describeConfig writes the settings that the pipeline file states. Unless wanted is nil, it writes only the settings
+// that wanted accepts. Defaults are left out, so that a new setting changes no fingerprint.
 func describeConfig(w io.Writer, c spec.Config, wanted func(spec.Value) bool) {
 	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
 		v := c.Values[name]
 		if v.Type == spec.Zone && v.Zone.String() != "UTC" && wanted == nil {
-			fmt.Fprintf(w, "%q in %q\n", name, v.Zone) // its default is the pipeline's
+			fmt.Fprintf(w, "%q in %q\n", name, v.Zone) // written even if unset, since its default is the pipeline's time zone
 		} else if v.Set && (wanted == nil || wanted(v)) {
 			fmt.Fprintf(w, "%q:", name)
 			describeValue(w, v)
@@ -369,7 +373,7 @@ func digest(write func(io.Writer)) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// ownTarget begins the targetID of a sink whose target is known only by the sink's name.
+// ownTarget begins the TargetID of a sink whose target is known only by the sink's name.
 const ownTarget = "sink "
 
 // TargetID identifies what a sink writes to, so that a renamed sink keeps its rows and a sink with
@@ -396,7 +400,7 @@ func (c *Epoch) EndRefresh(sink *dsl.Node) {
 	c.Fingerprints.confirm(id)
 }
 
-// Rebuilt makes the next epoch record that an operator's state was computed by the present file.
+// Rebuilt makes the next epoch record that an operator's state was computed by the present pipeline file.
 func (c *Epoch) Rebuilt(n *dsl.Node) {
 	as := c.StableName(n)
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)

@@ -8,15 +8,16 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// CodeMayDiffer reports whether a rebuild may give a Go operator another state. Nothing shows whether its code has
-// changed, so that holds unless this build has rebuilt it. A flag that stays in a service's command then acts once.
+// CodeMayDiffer reports whether a rebuild may give a Go operator another state. Nothing shows whether the operator's code
+// has changed, so the answer is true unless this build of the program has already rebuilt it. So a --rebuild-state that
+// stays in a service's command line acts only once.
 func (c *Epoch) CodeMayDiffer(n *dsl.Node) bool {
 	return c.Fingerprints.Programs[c.StableName(n)] != programHash(n)
 }
 
-// programHash identifies the code and the settings of a Go operator. It is "" for any other.
+// programHash identifies the code and the settings of a Go operator. It is "" for any other operator.
 func programHash(n *dsl.Node) string {
-	if !migratesOwnState(n) { // spares most other operators an instance
+	if !migratesOwnState(n) { // avoids creating an instance of most other operators
 		return ""
 	}
 	instance, _ := n.Op.New() // a run reports the error

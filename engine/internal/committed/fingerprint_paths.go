@@ -11,9 +11,10 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// An OperatorFingerprint changes with every column of a table, and does not tell which input was edited. Earlier
-// releases compare it, so it stays as it is. The records here are finer: they show that a reader is not concerned by an
-// edit, or that the rows which it stores of one input are still right. An epoch of an earlier release has none of them.
+// An OperatorFingerprint changes with every column of a table, and does not show which input was edited. Earlier releases
+// compare it, so it stays as it is. The hashes in this file are finer. They can show that an edit does not affect a
+// table's reader, or that the rows which the reader stores of one input are still right. An epoch of an earlier release
+// has none of these hashes.
 
 // unknownStream stands for the hash of a stream that an earlier release has read, and that may have been edited.
 const unknownStream = "unknown"
@@ -54,7 +55,7 @@ func (c *Epoch) sameFormats(n *dsl.Node, last *Record) bool {
 	return true
 }
 
-// paths returns a hash for each input of a table's reader, and then one of its own expressions.
+// paths returns a hash of the path to each input of a table's reader, followed by a hash of the reader's own expressions.
 func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
 	defines := plan.Implements[operator.Definer](n)
 	for i, edges := range n.Inputs {
@@ -84,7 +85,7 @@ func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
 	}))
 }
 
-// describeOrigin writes whose table arrives at an input of n.
+// describeOrigin writes the node whose table arrives at an input of n.
 func (c *Epoch) describeOrigin(w io.Writer, n *dsl.Node, input int, origin *dsl.Node) {
 	fmt.Fprintf(w, "%s %q\n", origin.Kind, c.StableName(origin))
 	if join, ok := plan.As[operator.Joiner](n); ok && origin.Kind == dsl.Source {
@@ -115,7 +116,8 @@ func (c *Epoch) definitions(n *dsl.Node) map[string]string {
 	return hashes
 }
 
-// streams returns for each input a hash of all that decides its rows, if it is a stream.
+// streams returns, for each input of n, a hash of all that decides the input's rows. The hash of a table input covers
+// nothing.
 func (c *Epoch) streams(n *dsl.Node) (hashes []string) {
 	known := map[*dsl.Node]string{}
 	for _, edges := range n.Inputs {
@@ -128,8 +130,9 @@ func (c *Epoch) streams(n *dsl.Node) (hashes []string) {
 	return hashes
 }
 
-// describeUpstream writes what decides the rows on some edges. It leaves out the names of operators, and where a
-// source reads: state keeps the rows of a former topic. known holds the hashes of the nodes that it has met.
+// describeUpstream writes what decides the rows on some edges. It leaves out the names of operators. It also leaves out
+// where a source reads, since state keeps the rows of a former topic. known caches the hashes of the nodes that have been
+// visited.
 func (c *Epoch) describeUpstream(w io.Writer, edges []dsl.Edge, known map[*dsl.Node]string) {
 	for _, e := range edges {
 		if n := e.From; n != nil && known[n] == "" {
@@ -156,8 +159,9 @@ func (c *Epoch) describeSource(w io.Writer, n *dsl.Node) {
 	describeRecord(w, n)
 }
 
-// RetractsOtherRows reports whether an operator of the last epoch will get retractions that do not match the rows that
-// it has had: the way from a table has changed, or a column that it uses, or such a retraction has stopped a run.
+// RetractsOtherRows reports whether an operator of the last epoch will get retractions that do not match the rows that it
+// has received. That is so if the path from a table has changed, if a column that the operator uses has changed, or if
+// such a retraction has already stopped a run.
 func (c *Epoch) RetractsOtherRows(n *dsl.Node, last *Record) bool {
 	as, was := c.StableName(n), last.Fingerprints
 	switch {
@@ -176,8 +180,8 @@ func (c *Epoch) RetractsOtherRows(n *dsl.Node, last *Record) bool {
 	return was.Operators[as] != c.OperatorFingerprint(n) && (!slices.Equal(was.Paths[as], c.paths(n)) || skipsFailedResults(n))
 }
 
-// skipsFailedResults reports whether a table that n reads goes without the rows in which a column fails. Then
-// every column decides which rows it has.
+// skipsFailedResults reports whether a table that n reads leaves out the rows in which the expression of a column fails.
+// Every column then affects which rows the table has.
 func skipsFailedResults(n *dsl.Node) bool {
 	return slices.ContainsFunc(n.TableInputs(), func(table *dsl.Node) bool {
 		return slices.ContainsFunc(plan.PathsTo(dsl.Edge{From: table}), func(path plan.TablePath) bool {
@@ -187,7 +191,7 @@ func skipsFailedResults(n *dsl.Node) bool {
 	})
 }
 
-// Redefined reports whether one of some columns of a table was computed in another way in the last epoch.
+// Redefined reports whether the last epoch computed any of the given columns of a table in another way.
 func (c *Epoch) Redefined(table *dsl.Node, last *Record, columns ...string) bool {
 	if last.Fingerprints == nil || !plan.Keyed(table) {
 		return false
@@ -201,7 +205,8 @@ func (c *Epoch) Redefined(table *dsl.Node, last *Record, columns ...string) bool
 	return false
 }
 
-// SamePath reports whether a table reaches an input by the same way as in the last epoch. Its columns may differ.
+// SamePath reports whether a table reaches an input of n by the same path as in the last epoch. The table's columns may
+// differ.
 func (c *Epoch) SamePath(n *dsl.Node, input int, last *Record) bool {
 	as, was := c.StableName(n), last.Fingerprints
 	if was == nil {
@@ -232,7 +237,8 @@ func (c *Epoch) SameFormat(n, source *dsl.Node, last *Record) bool {
 	return last.Fingerprints != nil && last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)] == now
 }
 
-// SameStream reports whether all rows that an operator.Lister has of a stream came the way that they would come now.
+// SameStream reports whether all rows that an operator.Lister stores of a stream input came by the path that they would
+// take now.
 func (c *Epoch) SameStream(n *dsl.Node, input int) bool {
 	was := c.Fingerprints.Streams[c.StableName(n)]
 	return input < len(was) && was[input] == c.streams(n)[input]

@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// PartHash returns a hash of the way from a query's inputs to one of its parts. Among parts whose names differ
-// only in a number, it shows whether two have changed places. Nothing outside the query affects it.
+// PartHash returns a hash of the path from a SQL query's inputs to one of its parts, which are the operators that the
+// query compiles to. If the names of two parts differ only in a number, the hash shows whether they have changed places.
+// Nothing outside the query affects the hash.
 func PartHash(part *dsl.Node) string { return hashInputs(part, map[*dsl.Node]string{}) }
 
 func hashInputs(n *dsl.Node, known map[*dsl.Node]string) string {

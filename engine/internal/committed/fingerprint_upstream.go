@@ -64,8 +64,8 @@ func (c *Epoch) loadUpstreamHashes(log *Recorded) {
 	}
 }
 
-// mixedSuffix follows the recorded hash of state that has run with another file. Otherwise it would pass for right
-// once the edit is undone.
+// mixedSuffix follows the recorded hash of state that has run with an edited pipeline file. Without it, the state would
+// look correct again once the edit is undone.
 const mixedSuffix = " and others"
 
 // MadeWith returns the UpstreamHash that a state was built with, and whether it has run with an edit since.
@@ -90,7 +90,7 @@ func (c *Epoch) isEdited(n *dsl.Node, made string, last *Record) bool {
 // stable names of both.
 func (c *Epoch) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 	formats := map[string]string{}
-	if plan.ReadsOnlyTables(n) { // it follows them
+	if plan.ReadsOnlyTables(n) { // its state follows the tables that it reads
 		return formats
 	}
 	for _, source := range plan.UpstreamOf(c.plan.Graph, []*dsl.Node{n}) {
@@ -108,7 +108,7 @@ func describeFormat(w io.Writer, source *dsl.Node, rules dsl.Legacy) {
 	describeConfig(w, rowOptions(source), nil)
 }
 
-// rowOptions returns the settings of a source that count like those of its format.
+// rowOptions returns the settings of a source that decide its rows as the settings of its format do.
 func rowOptions(source *dsl.Node) spec.Config {
 	options := spec.Config{Values: map[string]spec.Value{}}
 	for _, name := range source.Source.RowOptions {
@@ -117,8 +117,8 @@ func rowOptions(source *dsl.Node) spec.Config {
 	return options
 }
 
-// FormatsOfState returns the SourceFormats that an operator's state was built with. The second
-// release recorded none, and is taken to have run the same file.
+// FormatsOfState returns the SourceFormats that an operator's state was built with. The second release recorded no
+// formats, and is assumed to have run the same pipeline file.
 func (c *Epoch) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
 	if last.Fingerprints == nil {
 		as := c.StableName(n)

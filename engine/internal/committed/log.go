@@ -57,8 +57,8 @@ func (l *Log) Preview() *Log {
 	return &c
 }
 
-// mayIgnore reports whether a recovery scan can go on after err. A user who only plans need not have all
-// of a worker's ACLs.
+// mayIgnore reports whether a recovery scan can continue after err. A user who only previews a deployment need not have
+// all of a worker's ACLs.
 func (l *Log) mayIgnore(err error) bool {
 	return l.readOnly && errors.Is(err, client.ErrNotAuthorized)
 }
@@ -66,16 +66,18 @@ func (l *Log) mayIgnore(err error) bool {
 // RecordFunc receives or writes a record of one topic. A nil value is a tombstone.
 type RecordFunc = func(partition int32, key, value []byte) error
 
-// ReadTopic reads a topic's committed records from an offset in each partition, or the log start if
-// later, until its position reaches the current high watermark. The last stable offset would not do:
-// markers reach partitions one by one, and the read must wait for a commit that the group already
-// shows. Nor would the last record, which may be a marker.
+// ReadTopic reads a topic's committed records, from an offset in each partition or from the log start if that is later.
+// It stops when its position reaches the current high watermark.
+//
+// The last stable offset would not do as the end: commit markers reach partitions one by one, and the read must wait for
+// a commit that the group's offsets already show. Waiting for the last record would not do either, since it may be a
+// marker.
 func (l *Log) ReadTopic(ctx context.Context, topic string, from []int64, do RecordFunc) error {
 	return l.ReadWithOffsets(ctx, topic, from, func(partition int32, _ int64, key, value []byte) error { return do(partition, key, value) })
 }
 
-// readAheadBytes limits what a read fetches ahead. The default would be half of what a worker may
-// take beside its state.
+// readAheadBytes limits what a read fetches ahead. The client's default would be half of the memory that a worker may use
+// besides its state.
 const readAheadBytes = 16 << 20
 
 // ReadWithOffsets is like ReadTopic, and also passes each record's offset.
@@ -92,12 +94,12 @@ func (l *Log) ReadWithOffsets(ctx context.Context, topic string, from []int64, d
 	return l.ReadRange(ctx, topic, first, last, do)
 }
 
-// ReadRange reads each partition's committed records from exactly one offset to at least another. It fails
-// with a *client.OffsetOutOfRangeError if some have been deleted.
+// ReadRange reads the committed records of each partition i from exactly from[i] to at least until[i]. It fails with a
+// *client.OffsetOutOfRangeError if some of the records have been deleted.
 func (l *Log) ReadRange(ctx context.Context, topic string, from, until []int64, do func(partition int32, offset int64, key, value []byte) error) error {
 	o := client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: readAheadBytes / 2, BufferBytes: readAheadBytes}
 	if l.readOnly {
-		o.MaxWait = 10 * time.Millisecond // its records exist, and a long poll would hold up the connection
+		o.MaxWait = 10 * time.Millisecond // the records exist, and a long poll would hold up the connection
 	}
 	starts, ends := logrange.Offsets{}, logrange.Offsets{}
 	for i, tp := range logrange.Partitions(topic, len(from)) {
@@ -118,8 +120,8 @@ func (l *Log) Partitions(ctx context.Context, topic string) (int, error) {
 	return len(t.Partitions), nil
 }
 
-// NeverWritten reports whether a topic has never had a record. That shows a new target where the last
-// epoch has recorded none.
+// NeverWritten reports whether a topic has never had a record. That identifies a sink's target as new if the last epoch
+// has recorded no targets.
 func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
 	n, err := l.Partitions(ctx, topic)
 	if errors.Is(err, client.ErrUnknownTopic) {
@@ -135,8 +137,8 @@ func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
 	return err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }), err
 }
 
-// StartOf returns the position at which to open a split, or nil for the source's configured
-// start. That applies only to new pipelines: a partition added later is read from offset 0.
+// StartOf returns the position at which to open a split, or nil for the source's configured start. The configured start
+// applies only while the source has read nothing: a partition that is added later is read from offset 0.
 func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split string) ([]byte, error) {
 	at := last.Position(source, split)
 	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// Follower keeps up with the epochs of whichever worker runs the pipeline. One goroutine at a time uses it.
+// Follower tails the splits topic, and so keeps up with the epochs of whichever worker runs the pipeline. One goroutine
+// at a time uses it.
 type Follower struct {
 	log         *Log
 	next        int64 // offset in the splits topic
@@ -19,7 +20,7 @@ type Follower struct {
 	last        Record
 
 	layout *layout.Layout
-	before History // of the splits topic's record alone
+	before History // the history in the splits topic's record, without the shards' commits
 }
 
 // NewFollower returns a follower that has read nothing yet.
@@ -40,8 +41,9 @@ func (f *Follower) Intakes(ctx context.Context) (map[*dsl.Node]plan.Intake, erro
 	return running, nil
 }
 
-// Load gives an epoch what a standby needs of the last one: a number that every shard has reached, the layout, the
-// stable names, the history, and the changelog's extent without its ends. It fails if that epoch used another changelog.
+// Load copies into an Epoch what a standby needs of the last committed epoch: a number that every shard has reached, the
+// layout, the stable names, the history, and the changelog's extent without its ends. It fails if the last epoch used
+// another changelog.
 func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) error {
 	if err := f.catchUp(ctx); err != nil {
 		return err
@@ -66,7 +68,8 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	return into.checkTopicID(into.plan.ChangelogTopic(), changelogID)
 }
 
-// loadHistory notes each partition's last commit as its own shard has made it, since no other shard could confirm that.
+// loadHistory sets the history, and the last commit of each state partition. It takes that commit from the shard that
+// owns the partition, since a shard's history lacks the commits of the other shards.
 func (f *Follower) loadHistory(ctx context.Context, into *Epoch) error {
 	if !f.layout.Distributed() {
 		into.history, into.lastCommits = f.before, nil
@@ -122,7 +125,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if !f.layout.Distributed() {
 		return nil
 	}
-	first, err := f.log.readShard(ctx, f.layout, 0, nil) // it reads all intakes
+	first, err := f.log.readShard(ctx, f.layout, 0, nil) // shard 0 reads all intakes
 	if first.Epoch > 0 {
 		f.last.overlay(&first, true)
 	}

@@ -11,8 +11,8 @@ import (
 
 const segmentAgeConfig = "segment.ms"
 
-// limitSegmentAge gives changelogSegmentAge to a changelog that was created without it. That only saves space and
-// time, so if the cluster refuses, the run continues and says how to set it.
+// limitSegmentAge sets segment.ms to changelogSegmentAge on a changelog that was created without it. The setting only
+// saves space and time. So if the cluster refuses, the run continues and logs how to set it.
 func (l *Log) limitSegmentAge(ctx context.Context) {
 	topic, age := l.plan.ChangelogTopic(), milliseconds(changelogSegmentAge)
 	if !l.seen.add(topic+" "+segmentAgeConfig) || !l.inheritsLongSegments(ctx, topic) {
@@ -32,8 +32,8 @@ func (l *Log) limitSegmentAge(ctx context.Context) {
 	}
 }
 
-// inheritsLongSegments reports whether a topic is known to have the cluster's segment.ms, and that is too long. A
-// setting of the topic itself is its owner's choice.
+// inheritsLongSegments reports whether a topic is known to inherit the cluster's segment.ms, and that value exceeds
+// changelogSegmentAge. A value that is set on the topic itself is its owner's choice.
 func (l *Log) inheritsLongSegments(ctx context.Context, topic string) bool {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{segmentAgeConfig}}}

@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// readSplits returns what the splits topic holds. What it returns may be written back, so it must be no replaced leader's.
+// readSplits returns the content of the splits topic. Callers may write the result back, so it checks against the group's
+// offsets that no replaced leader has answered.
 func (l *Log) readSplits(ctx context.Context) (*Recorded, error) {
 	marks, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, false)
 	if err != nil && !l.mayIgnore(err) {
@@ -58,7 +59,7 @@ func (l *Log) scanSplits(ctx context.Context, into *Recorded) error {
 		if err == nil {
 			err = into.Apply(0, r.key, r.value)
 		}
-		*r = record{} // a folder can have a hundred thousand
+		*r = record{} // free the memory early: a source's folder can have a hundred thousand files
 	}
 	return err
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A broker that returns from a cut network believes for some seconds that it still leads, and answers with old offsets.
+// After a network partition, a broker believes for some seconds that it still leads, and answers with old offsets.
 const (
 	staleLeaderFor  = 15 * time.Second
 	staleLeaderPoll = 250 * time.Millisecond
 )
 
-// endsReaching returns the high watermarks of partitions of one topic. If one is below what least says for its
-// index, it first gives a replaced leader the time to notice, so that no loss is reported on its word.
+// endsReaching returns the high watermarks of partitions of one topic. least(i) is the lowest offset expected for all[i].
+// If a replicated partition is below that offset, endsReaching polls for up to staleLeaderFor, so that the answer of a
+// replaced leader is not reported as a loss of records.
 func (l *Log) endsReaching(ctx context.Context, all []client.TopicPartition, least func(i int) int64) (map[client.TopicPartition]int64, error) {
 	for began := time.Now(); ; {
 		ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
@@ -38,17 +39,19 @@ func (l *Log) endsReaching(ctx context.Context, all []client.TopicPartition, lea
 	}
 }
 
-// committedEpoch returns the epoch that a partition of epoch records must hold, by the group's offset for it.
+// committedEpoch returns the epoch that a partition of epoch records must hold at least, given the group's committed
+// offset for that partition.
 func (l *Log) committedEpoch(home client.Committed) uint64 {
 	epoch, _, _ := offsetmeta.Parse(home.Metadata)
 	if l.readOnly && epoch > 0 {
-		epoch-- // its marker may not have reached the partition yet
+		epoch-- // the commit marker may not have reached the partition yet
 	}
 	return epoch
 }
 
-// readLastEpoch calls read, which returns the last epoch in a partition of epoch records. If the group's offset for the
-// partition shows a later one, a replaced leader may have answered, and it reads again once the partition reaches that offset.
+// readLastEpoch calls read, which returns the last epoch in a partition of epoch records. If the group's committed offset
+// for the partition shows a later epoch, a replaced leader may have answered. readLastEpoch then waits for the partition
+// to reach that offset, and calls read again.
 func (l *Log) readLastEpoch(ctx context.Context, tp client.TopicPartition, home client.Committed, read func() (uint64, error)) error {
 	if epoch, err := read(); err != nil || epoch >= l.committedEpoch(home) {
 		return err

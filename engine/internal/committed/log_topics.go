@@ -31,9 +31,9 @@ const (
 // of all partitions, which a worker with an empty disk reads in full. It is the least that Confluent Cloud accepts.
 const changelogSegmentAge = 4 * time.Hour
 
-// splitsTombstones is delete.retention.ms of the splits topic. Compaction keeps the commit
-// marker of every epoch that long: at a hundred epochs a second a day of them is 700 MB.
-// Readers need far less than an hour from the topic's start to its end.
+// splitsTombstones is delete.retention.ms of the splits topic. Compaction keeps the commit marker of every epoch for that
+// long, and at a hundred epochs a second, a day of markers is 700 MB. Readers need far less than an hour from the topic's
+// start to its end.
 const splitsTombstones = time.Hour
 
 // splitsDirtyRatio is low enough to compact every closed segment despite an hour of markers.
@@ -72,8 +72,9 @@ func TrimmedSpec(name string, partitions int32) client.TopicSpec {
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// checkCleanupPolicy finds an internal topic whose records expire, as with a cluster's defaults. It
-// refuses a new pipeline. One that has run only gets a warning, and stops once records are missing.
+// checkCleanupPolicy checks that retention does not delete the records of an internal topic, as it would with a cluster's
+// defaults. If it does, a new pipeline gets an error. A pipeline that has run before only gets a warning, and stops once
+// records are missing.
 func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool) error {
 	configs, err := l.client.TopicConfigs(ctx, topic)
 	if errors.Is(err, client.ErrNotAuthorized) {
@@ -93,8 +94,8 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 	return nil
 }
 
-// EnsureTopics creates missing source, sink and internal topics. If again is set, it leaves out those of sources: they were
-// deleted under the run, and an empty topic would stand in the way of their restore.
+// EnsureTopics creates missing source, sink and internal topics. If again is set, it leaves out the topics of sources:
+// they were deleted while the pipeline ran, and an empty topic would block their restore from a backup.
 func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
 	specs := []client.TopicSpec{SplitsSpec(l.plan)}
 	retention, err := l.sinkRetention(ctx)
@@ -218,7 +219,7 @@ const (
 	shortRetention = 10 * time.Minute
 )
 
-// ReadRetention returns the changelog's delete.retention.ms, which may not be the one we set.
+// ReadRetention returns the changelog's delete.retention.ms, which may differ from the value that the engine has set.
 func (l *Log) ReadRetention(ctx context.Context) (time.Duration, error) {
 	retention, topic := tombstoneRetention, l.plan.ChangelogTopic()
 	configs, err := l.client.TopicConfigs(ctx, topic)

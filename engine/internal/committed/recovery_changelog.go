@@ -15,20 +15,22 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A restore from a changelog that has lost records would succeed, with wrong state. Compaction
-// moves neither end of a partition, so every epoch records both, and a take-over compares them.
+// A restore from a changelog that has lost records would succeed, with wrong state. Compaction moves neither the start
+// offset nor the end offset of a partition. So every epoch records both offsets, and a take-over compares them with the
+// log.
 
 // Extent is the part of the changelog that holds the state of an epoch.
 type Extent struct {
 	// Starts are the log start offsets, by partition, when all state was last written; nil means 0.
 	Starts []int64 `json:"starts,omitempty"`
-	// Ends are the end offsets. An epoch record has those of the epoch before, since it is written
-	// before its own are known; those are in its commit ID.
+	// Ends are the end offsets, by partition. An epoch's record holds the ends of the previous epoch, because the record
+	// is written before the epoch's own ends are known. Its own ends are in its commit ID.
 	Ends []int64 `json:"ends,omitempty"`
-	// Renewed is the last epoch that replaced lost records. Older checkpoints may not match them.
+	// Renewed is the last epoch that wrote state again after the changelog had lost records. Older checkpoints may not
+	// match the new records.
 	Renewed uint64 `json:"renewed,omitempty"`
 
-	At time.Time // when no later epoch had committed yet
+	At time.Time // a time at which no later epoch had committed yet
 }
 
 // Start returns the log start offset that a partition had.
@@ -39,8 +41,8 @@ func (x *Extent) Start(partition int) int64 {
 	return x.Starts[partition]
 }
 
-// writtenSince returns the ends of the partitions that have grown. They leave out the commit marker,
-// which a reader of the group's offsets may not find yet.
+// writtenSince returns the end offsets of the partitions that have grown since an earlier extent. The offsets leave out
+// the commit marker, which may not be in the partition yet when the group's offsets show the commit.
 func (x *Extent) writtenSince(before Extent) map[int]int64 {
 	ends := map[int]int64{}
 	for i, end := range x.Ends {
@@ -79,8 +81,8 @@ func (l *Log) ChangelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int
 // markerPoll is how often ChangelogEnds looks for the end of a transaction.
 var markerPoll = wait.Backoff{First: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 
-// ChangelogEnds returns the end offset of each partition of the changelog. In the given ones it waits for the
-// transaction that is open: a checkpoint counts the marker of its commit, which may still be on its way.
+// ChangelogEnds returns the end offset of each partition of the changelog. In the given partitions it waits until the
+// open transaction has ended: a checkpoint's offsets include the marker of its commit, which may still be on its way.
 func (l *Log) ChangelogEnds(ctx context.Context, partitions []int32) ([]int64, error) {
 	ends, err := l.ChangelogOffsets(ctx, client.HighWatermark)
 	for n := 0; err == nil && !l.atLeastOnce; n++ {
@@ -105,7 +107,7 @@ type ChangelogLoss struct {
 	starts []int64  // the present log start offsets
 	// Needs is the offset that each partition's checkpoint must have reached to hold all that is lost.
 	Needs []int64
-	// Covered is set if this worker's checkpoints do, so that it can write the state again.
+	// Covered is set if this worker's checkpoints have reached Needs, so that the worker can write the state again.
 	Covered bool
 }
 
@@ -113,8 +115,8 @@ func (l *ChangelogLoss) Error() string {
 	return "the changelog has lost records (" + firstOf(l.Lost) + ")"
 }
 
-// findChangelogLoss compares the changelog's partitions with the extent that an epoch had. A shard answers
-// only for its own.
+// findChangelogLoss compares the changelog's partitions with the extent that an epoch had. In a take-over, a shard checks
+// only its own state partitions.
 func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
 	var loss ChangelogLoss
 	foreign := func(i int) bool {

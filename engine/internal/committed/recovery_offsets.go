@@ -17,6 +17,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// This file decides at which offset a run continues in each partition of its source topics. The last epoch's record and
+// the group's offsets usually agree, but a user can move the offsets, and retention can delete unread records.
+
 // MovedOffsets is what a run does if the group's offsets were moved since the last epoch.
 type MovedOffsets string
 
@@ -72,20 +75,20 @@ type ResumePolicy struct {
 type Resumption struct {
 	policy   ResumePolicy
 	at       map[client.TopicPartition]SplitState
-	adopted  []string          // see Recorded
-	restored map[string]string // see Recorded
+	adopted  []string          // see Recorded.adopted
+	restored map[string]string // see Recorded.restored
 	Moved    *OffsetsMoved     // Current holds only the offsets that were moved
 	Rewound  []*dsl.Node       // sources that read rows again, unless the user has accepted that
 	Gaps     []Loss            // unread records that are gone, counted in offsets
 
-	compacted []client.TopicPartition // those with a gap in a rewoundRange
+	compacted []client.TopicPartition // the partitions with a gap in a rewoundRange
 }
 
-// Loss is rows that a run continues without.
+// Loss describes rows that a run continues without.
 type Loss struct {
-	Node *dsl.Node // that lacks them; the first source if that is unknown
+	Node *dsl.Node // the node that lacks the rows; the first source if that is unknown
 	Rows int64     // 0 if unknown
-	Text string    // names them
+	Text string    // describes the rows for the user
 }
 
 func textsOf(losses []Loss) (texts []string) {
@@ -148,11 +151,11 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 	}
 	switch {
 	case !recorded && !committed && !s.Recorded.knows(tp) && s.Recorded.knows(client.TopicPartition{Topic: tp.Topic}):
-		return 0, SplitState{Watermark: columnar.MinTime}, nil // it was added since
+		return 0, SplitState{Watermark: columnar.MinTime}, nil // the partition was added since the last epoch
 	case !recorded && !committed:
 		return sourceDecides, at, nil
 	case !recorded, committed && foreign == nil && mayBeAhead:
-		at.Watermark = watermark // the offset need not be of the record's epoch
+		at.Watermark = watermark // the offset may belong to another epoch than the record
 		return group.Offset, at, nil
 	case !committed || group.Offset == last:
 		return last, at, nil
@@ -162,7 +165,7 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 	case policy == UndoOffsets:
 		return last, at, nil
 	case policy == AcceptOffsets:
-	case foreign == nil: // no seek, but another epoch's offset, as after a restore
+	case foreign == nil: // an epoch and not a user has committed this offset, as after a restore
 		return 0, at, r.Moved
 	case group.Offset < last:
 		r.Rewound, at.Watermark = append(r.Rewound, source), columnar.MinTime

@@ -14,21 +14,23 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// With consent, a stream continues in a topic that was deleted and created again. The recovery scan then shows the last
-// epoch as if it stood at the beginning of the new topic, and the old one becomes a former input.
+// With --accept-gap, a source that reads a stream continues in a topic that was deleted and created again. This is called
+// adopting the topic. The recovery scan then shows the last epoch as if it stood at the beginning of the new topic, and
+// the old topic becomes a former input.
 
-// adoptable reports whether a source can do that. A table would keep the rows that its new topic lacks.
+// adoptable reports whether a source can continue in a recreated topic. A table cannot, since it would keep the rows that
+// the new topic lacks.
 func adoptable(p *plan.Plan, source *dsl.Node) bool {
 	return p.SourceTopic(source) != "" && !plan.HasIntake(source) && !p.IsTableSource(source)
 }
 
-// Recreated reports whether the file reads another topic under the name of a former input's.
+// Recreated reports whether a source topic has the name of an input's topic, but another ID.
 func (l *Recorded) Recreated(in Input) bool {
 	id := l.sourceTopics[in.Topic]
 	return id != "" && in.TopicID != "" && id != in.TopicID
 }
 
-// recreatedTopics returns the adoptable topics that have another ID than in one of some records.
+// recreatedTopics returns the adoptable topics whose present ID in ids differs from their ID in any of the records.
 func (l *Log) recreatedTopics(ids map[string]string, records ...Record) (topics []string) {
 	for _, f := range l.plan.Sources {
 		topic := l.plan.SourceTopic(f.Head)
@@ -40,12 +42,12 @@ func (l *Log) recreatedTopics(ids map[string]string, records ...Record) (topics 
 	return topics
 }
 
-// adoptTopics moves the scan to the topics that were created again. All shards must do that in one commit, so their
-// layout has to end first.
+// adoptTopics changes the scan so that it continues in the topics that were created again. All partitions must change in
+// one commit, so for a running layout of several shards it returns a *BrokenLayout instead.
 func (l *Log) adoptTopics(ctx context.Context, s *RecoveryScan, topics map[string]*client.Topic) error {
 	log := s.Recorded
 	if log.Layout.Distributed() && !l.readOnly {
-		shards, err := l.Preview().readShards(ctx, log.Layout, nil) // this one may have read nothing of a topic
+		shards, err := l.Preview().readShards(ctx, log.Layout, nil) // read all shards, since this shard may have read nothing of a topic
 		if recreated := l.recreatedTopics(log.sourceTopics, append(shards, log.Epoch)...); recreated != nil {
 			return &BrokenLayout{log.Layout, fmt.Sprintf("topic %s was deleted while the shards read it", recreated[0])}
 		}
@@ -60,8 +62,8 @@ func (l *Log) adoptTopics(ctx context.Context, s *RecoveryScan, topics map[strin
 	return nil
 }
 
-// resetToNewTopic sets all partitions of a new topic to offset 0, at the least watermark of the old one. It replaces the
-// maps that it changes.
+// resetToNewTopic sets all partitions of a recreated topic to offset 0, at the least watermark of the old topic. It
+// replaces the maps that it changes.
 func (r *Record) resetToNewTopic(t *client.Topic, id string) {
 	watermark := columnar.MaxTime
 	for tp := range r.OffsetsIn(t.Name) {

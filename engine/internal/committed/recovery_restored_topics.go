@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A source continues in a topic that was deleted, and then restored from a backup under a new ID:
+// A source can continue in a topic that was deleted, and then restored from a backup under a new ID:
 //
 //  1. If the topic has all records that were read, it is the same input, and only the recorded ID changes.
 //  2. Otherwise the state has rows that no replay finds. With consent the source continues at the first new record,
@@ -28,7 +28,7 @@ func (s *RecoveryScan) AwaitsCut() bool { return s.Recorded.frozen != nil }
 // Restored reports whether the topic of a table's sink has ever been restored.
 func (s *RecoveryScan) Restored(sink *dsl.Node) bool { return s.restoredTargets[sink.Sink.Topic] }
 
-// followRestored moves the scan to the source topics that were restored since the last epoch.
+// followRestored changes the scan so that it continues in the source topics that were restored since the last epoch.
 func (l *Log) followRestored(ctx context.Context, s *RecoveryScan, topics map[string]*client.Topic, policy ResumePolicy) (err error) {
 	log := s.Recorded
 	for _, f := range l.plan.Sources {
@@ -47,7 +47,8 @@ func (l *Log) followRestored(ctx context.Context, s *RecoveryScan, topics map[st
 	return nil
 }
 
-// freezeRestored keeps a shard at its positions in the deleted topic, if any shard has read that one.
+// freezeRestored keeps a shard at its positions in the deleted topic until the next cut, if any shard has read the
+// deleted topic.
 func (l *Log) freezeRestored(ctx context.Context, s *RecoveryScan, topic string) error {
 	log := s.Recorded
 	shards, err := l.Preview().readShards(ctx, log.Layout, nil)
@@ -62,7 +63,8 @@ func (l *Log) freezeRestored(ctx context.Context, s *RecoveryScan, topic string)
 	return err
 }
 
-// continueInRestored shows the last epoch as if it had read the restored topic.
+// continueInRestored changes the scan as if the last epoch had read the restored topic. Without --accept-gap, it fails if
+// the topic lacks records that the pipeline has read.
 func (l *Log) continueInRestored(ctx context.Context, s *RecoveryScan, t *client.Topic, policy ResumePolicy) error {
 	ends, err := restoredtopic.Ends(ctx, l.client, t)
 	if err != nil {
@@ -97,7 +99,8 @@ func (l *Log) continueInRestored(ctx context.Context, s *RecoveryScan, t *client
 	return nil
 }
 
-// dropEpochOffsets forgets the group's offsets in a new topic, except those that a user has set.
+// dropEpochOffsets removes from the scan the group's offsets that epochs have committed for a topic which has been
+// replaced. Offsets that a user has set stay.
 func (s *RecoveryScan) dropEpochOffsets(topic string) {
 	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, at client.Committed) bool {
 		_, _, foreign := offsetmeta.Parse(at.Metadata)
@@ -105,14 +108,16 @@ func (s *RecoveryScan) dropEpochOffsets(topic string) {
 	})
 }
 
-// saveCommittedRecord must precede a change of l.Epoch that moves it to a new topic.
+// saveCommittedRecord keeps l.Epoch, as it was committed, in l.beforeAdoption. It must precede a change that moves
+// l.Epoch to a new topic.
 func (l *Recorded) saveCommittedRecord() {
 	if l.beforeAdoption == nil {
 		l.beforeAdoption = new(l.Epoch)
 	}
 }
 
-// replaceTopicID makes the side records about one topic apply to another. An ID is too long to occur by chance.
+// replaceTopicID replaces a topic's ID in all side records. It can replace bytes blindly, because an ID is too long to
+// occur by chance.
 func (l *Recorded) replaceTopicID(was, now string) {
 	if l.committedSide == nil {
 		l.committedSide = maps.Clone(l.side)
@@ -122,8 +127,8 @@ func (l *Recorded) replaceTopicID(was, now string) {
 	}
 }
 
-// limitTo lowers the offsets in a topic to its ends, and describes what was read beyond those. It replaces the
-// maps that it changes.
+// limitTo lowers the record's offsets in a topic to the topic's end offsets, and describes the ranges that were read
+// beyond these ends. It replaces the maps that it changes.
 func (r *Record) limitTo(topic string, ends map[int32]int64) (lost []string) {
 	r.Offsets, r.Origins = merged(r.Offsets, nil), merged(r.Origins, nil)
 	for tp, offset := range r.OffsetsIn(topic) {

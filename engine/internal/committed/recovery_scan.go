@@ -11,12 +11,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// RecoveryScan is what a run finds in the log: the last epoch, and what has happened since to the
-// offsets and records that it relies on. A take-over and PlanState decide by the same scan.
+// RecoveryScan is what a run finds in the log: the last epoch, and what has happened since to the offsets and records
+// that the epoch relies on. A take-over and the preview of a deployment decide by the same scan.
 type RecoveryScan struct {
 	Recorded *Recorded
-	offsets  map[client.TopicPartition]client.Committed // of the group
-	starts   map[client.TopicPartition]int64            // of the source topics and the internal ones
+	offsets  map[client.TopicPartition]client.Committed // the group's committed offsets
+	starts   map[client.TopicPartition]int64            // the log start offsets of the source topics and internal topics
 
 	Resume    Resumption
 	Changelog ChangelogLoss
@@ -24,8 +24,8 @@ type RecoveryScan struct {
 	LostRows bool
 	// OutboxLosses says, by stable name, what has happened to the topics of outboxes.
 	OutboxLosses map[string]string
-	// Stored holds the stable names that have records in the changelog. It is nil unless a review
-	// has read the changelog.
+	// Stored holds the stable names that have records in the changelog. It is nil unless package upgrade has read the
+	// changelog.
 	Stored map[string]bool
 
 	restarts        map[string]bool // see RestartOutbox
@@ -43,7 +43,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	if err != nil {
 		return nil, err
 	}
-	// Only a take-over may wait for pending commits: it has fenced their producer.
+	// Only a take-over may wait for pending commits, because it has fenced their producer.
 	s.offsets, err = l.client.FetchOffsets(ctx, l.plan.Graph.Name, !l.readOnly)
 	if err != nil && !l.mayIgnore(err) {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
@@ -61,7 +61,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 		return nil, err
 	}
 	if l.nameIntakes(&s.Recorded.Epoch) {
-		return l.RecoveryScan(ctx, policy) // it has looked at the wrong topics
+		return l.RecoveryScan(ctx, policy) // the scan has used wrong names for the intakes' topics
 	}
 	if s.Recorded.tableTopics, s.restoredTargets, err = l.tableTopicIDs(ctx); err != nil {
 		return nil, err
@@ -100,8 +100,8 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	return s, err
 }
 
-// scanTopics sets s.starts, and returns the existing topics that the pipeline reads. The value
-// is nil for a topic that may not be described.
+// scanTopics sets s.starts, and returns the existing topics that the pipeline reads. The value is nil for a topic that a
+// preview is not authorized to describe.
 func (l *Log) scanTopics(ctx context.Context, s *RecoveryScan) (map[string]*client.Topic, error) {
 	topics := map[string]*client.Topic{}
 	for _, need := range l.plan.Topics() {
@@ -128,8 +128,8 @@ func (l *Log) scanTopics(ctx context.Context, s *RecoveryScan) (map[string]*clie
 	return topics, nil
 }
 
-// checkTopics fails if a topic is not the one that the last epoch used, or if the splits topic
-// has lost records.
+// checkTopics fails if a topic has been deleted or recreated since the last epoch, if state_partitions has changed, or if
+// the splits topic has lost records.
 func (l *Log) checkTopics(s *RecoveryScan, topics map[string]*client.Topic) error {
 	last, record := NewEpoch(l.plan), &s.Recorded.Epoch
 	last.Number.Store(record.Epoch)

@@ -7,8 +7,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// HighestWatermark returns the highest that a recovery scan has found for a source's splits, or MinTime. c must have
-// loaded that scan.
+// A row with an event time far in the future raises watermarks so that all later rows are late. This file lowers the
+// recorded watermarks again, while the state stays.
+
+// HighestWatermark returns the highest watermark that a recovery scan has found for a source's splits, or MinTime. c must
+// have loaded that scan.
 func (c *Epoch) HighestWatermark(s *RecoveryScan, source *dsl.Node) int64 {
 	highest := columnar.MinTime
 	c.mapWatermarks(s, source, func(watermark int64) int64 {
@@ -18,8 +21,8 @@ func (c *Epoch) HighestWatermark(s *RecoveryScan, source *dsl.Node) int64 {
 	return highest
 }
 
-// SetTimeBack changes a recovery scan as if some sources, and the operators behind them, had not passed a time. c must
-// have loaded that scan, and then load it again.
+// SetTimeBack changes a recovery scan as if some sources, and the operators downstream of them, had not passed the event
+// time to. c must have loaded that scan, and must load it again afterwards.
 func (c *Epoch) SetTimeBack(s *RecoveryScan, sources []*dsl.Node, to int64) {
 	s.Recorded.setBack = sources
 	least := to
@@ -43,8 +46,8 @@ func (c *Epoch) SetTimeBack(s *RecoveryScan, sources []*dsl.Node, to int64) {
 	}
 }
 
-// AddSetBack records the lowered watermarks in the first epoch after SetTimeBack, also those of splits that nothing
-// reads. It precedes AddSplit.
+// AddSetBack records the lowered watermarks in the first epoch after SetTimeBack, also for splits that no task reads. It
+// must precede AddSplit.
 func (o *Outcome) AddSetBack() error {
 	c := o.last
 	if c.switchRecord != nil || !c.positionsRenewed.IsZero() {
@@ -52,7 +55,7 @@ func (o *Outcome) AddSetBack() error {
 	}
 	for _, source := range c.setBack {
 		for key, at := range c.positions {
-			if key.Source != source.Name || c.plan.SourceTopic(source) != "" { // the epoch's record has a topic's
+			if key.Source != source.Name || c.plan.SourceTopic(source) != "" { // the watermarks of partitions are in the epoch's own record
 				continue
 			}
 			if err := o.AddSplit(source, key.Split, at); err != nil {

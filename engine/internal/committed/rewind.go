@@ -9,14 +9,17 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// A rewind takes a pipeline back to an earlier time: a backfill computes the state of that time, and the sinks get the
+// later results again. This file records the end of a rewind.
+
 // Offset returns the offset of a topic's split, if it has one.
 func (s SplitState) Offset() (offset int64, ok bool) {
 	offset, err := topicOffset(s.Position)
 	return offset, err == nil
 }
 
-// Rewound makes the next epoch record which records of a sink's topic are outdated. A table writes only the rows that
-// change, so its topic must also get those of the windows that are open again.
+// Rewound makes the next epoch record which records of a sink's topic a rewind has outdated. A table writes only the rows
+// that change, so its topic must also get the rows of the windows that are open again.
 func (c *Epoch) Rewound(sink *dsl.Node, m outputs.Mark) {
 	topic := sink.Sink.Topic
 	c.Rewinds = merged(c.Rewinds, outputs.Rewinds{topic: m.After(c.Rewinds[topic])})
@@ -31,8 +34,9 @@ func (c *Epoch) ForgetMarks(topic string) {
 	delete(c.Rewinds, topic)
 }
 
-// EndRewind makes the next epoch record the state of a backfill, in which the operators had at most the
-// watermarks that limit returns. Nothing that the old state had left to do remains.
+// EndRewind makes the next epoch record the state that a rewind's backfill has computed. limit returns the highest
+// watermark that each operator can have had in the backfill. The old state's unfinished steps and provisional rows are
+// forgotten.
 func (c *Epoch) EndRewind(w Writer, backfill *Epoch, limit func(*dsl.Node) int64) error {
 	clear(c.emitted)
 	c.ended = nil

@@ -17,6 +17,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// A chain rewind takes back a pipeline together with the pipelines that read its topics. The records that the writer will
+// write again stay in these topics. They are called outdated, and the readers skip them.
+
 // The keys of the side records with the ChainRewinds of a pipeline's sinks, and of its sources.
 const (
 	rewoundOutputsKey = "rewound-outputs"
@@ -26,11 +29,13 @@ const (
 // RewoundOutputsKey is the key of the RewoundOutputs in the splits topic.
 const RewoundOutputsKey = sidePrefix + rewoundOutputsKey
 
-// earlierOutputsKey is that of the side record with the sinks' topics that had records before the pipeline's first epoch.
+// earlierOutputsKey names the side record that lists the sinks' topics which had records before the pipeline's first
+// epoch.
 const earlierOutputsKey = "earlier-outputs"
 
-// ChainRewind is what a rewind of a pipeline and its readers has outdated in one topic. The writer commits it first,
-// and then each reader. So a reader that lacks one of its writer's has yet to go back.
+// ChainRewind describes the records of one topic that a rewind of its writer and its readers has outdated. The writer
+// commits the ChainRewind first, and then each reader commits it. So a reader that lacks a ChainRewind of its writer has
+// yet to rewind.
 type ChainRewind struct {
 	ID      string               `json:"id"` // random
 	Topic   string               `json:"topic"`
@@ -91,7 +96,7 @@ func (c *Epoch) Outdates() []string {
 	return c.outdated.topics
 }
 
-// outdatedTopics is what Outdates has found in a side record.
+// outdatedTopics caches the result of Epoch.Outdates, with the side record that it was decoded from.
 type outdatedTopics struct {
 	value  []byte
 	topics []string
@@ -123,9 +128,9 @@ func (c *Epoch) NewTopics() (topics []string) {
 	return topics
 }
 
-// SkipOutdated makes the pipeline skip the records of some rewinds in its NewTopics, and the next epoch record that.
-// It leaves out a rewind whose records an earlier file or release has begun to read, since a replay must find the same rows.
-// The pipeline then waits at the first record that is written again.
+// SkipOutdated makes the pipeline skip the records that some rewinds have outdated in its NewTopics, and makes the next
+// epoch record that. It leaves out a rewind whose records an earlier pipeline file or release has begun to read, since a
+// replay must find the same rows. The pipeline then waits at the first record that is written again.
 func (c *Epoch) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
 	all := c.RewoundInputs()
 	for _, r := range rewinds {
@@ -136,8 +141,8 @@ func (c *Epoch) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
 	}
 }
 
-// Skips reports whether the pipeline skips the records that a rewind has outdated in a topic, given the rewind's stamp.
-// The function that it returns is safe for concurrent use.
+// Skips returns a function that reports whether the pipeline skips the records that a rewind has outdated in a topic,
+// given the rewind's stamp. The function is safe for concurrent use.
 func (c *Epoch) Skips() func(topic string, stamp int64) bool {
 	all := c.RewoundInputs()
 	return func(topic string, stamp int64) bool {
@@ -145,8 +150,8 @@ func (c *Epoch) Skips() func(topic string, stamp int64) bool {
 	}
 }
 
-// BeganBefore reports whether the pipeline began to read any partition before the end of its outdated records.
-// The function that it returns is safe for concurrent use.
+// BeganBefore returns a function that reports whether the pipeline began to read any partition before the end of a
+// rewind's outdated records. The function is safe for concurrent use.
 func (c *Epoch) BeganBefore() func(ChainRewind) bool {
 	origins := maps.Clone(c.origins)
 	return func(r ChainRewind) bool {
@@ -175,7 +180,8 @@ func (s *RecoveryScan) hasReached(r ChainRewind) bool {
 	return false
 }
 
-// NoteEarlierOutputs makes the first epoch record which of the sinks' topics, given by their ends, have records already.
+// NoteEarlierOutputs makes the first epoch record which of the sinks' topics already have records. ends holds the end
+// offsets of each topic.
 func (c *Epoch) NoteEarlierOutputs(ends map[string][]int64) {
 	var topics []string
 	for _, topic := range slices.Sorted(maps.Keys(ends)) {
@@ -188,15 +194,15 @@ func (c *Epoch) NoteEarlierOutputs(ends map[string][]int64) {
 	}
 }
 
-// EarlierOutputs returns the topics of NoteEarlierOutputs. Their first records can be those of a deleted pipeline
+// EarlierOutputs returns the topics of NoteEarlierOutputs. Their first records can come from a deleted pipeline
 // with the same name, and so with the same producer IDs.
 func (c *Epoch) EarlierOutputs() (topics []string) {
 	c.sideRecord(earlierOutputsKey, &topics)
 	return topics
 }
 
-// EndChainRewind makes the next epoch record the RewoundInputs and RewoundOutputs. It also takes back the watermarks of
-// the sinks, or a reader would follow them past the rows that are written again.
+// EndChainRewind makes the next epoch record the RewoundInputs and RewoundOutputs. It also resets the committed
+// watermarks of the sinks. Otherwise a reader would follow these watermarks past the rows that are written again.
 func (c *Epoch) EndChainRewind(inputs, outputs []ChainRewind) {
 	c.setSideRecord(rewoundInputsKey, inputs)
 	c.setSideRecord(rewoundOutputsKey, outputs)

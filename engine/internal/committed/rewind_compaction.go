@@ -11,27 +11,31 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
+// A rewind reads a source's topic again, and compaction may have removed some of its records by then. This file finds the
+// holes that compaction has left.
+
 // Holes is what compaction has removed from a range of offsets.
 type Holes struct {
 	// End is the offset after the last record that is gone; 0 if none is.
 	End int64
-	// LatestMs is the highest timestamp in the batches that are left.
+	// LatestMs is the highest record timestamp in the batches that remain.
 	LatestMs int64
 	// Possible is set unless the topic is known not to be compacted.
 	Possible bool
 }
 
-// Compaction is a gap that a rewind has found in a partition. A plan looks for holes only up to the position, so
-// it would miss this one until the workers have read that far again.
+// Compaction is a gap that a rewind has found in a compacted partition. A later rewind or rebuild looks for holes only up
+// to the committed position. So it would miss this gap until the workers have read that far again.
 type Compaction struct {
 	Until   int64 `json:"until"`   // the position before the rewind
 	Highest int64 `json:"highest"` // the highest event time that the gap affects
 }
 
-// KeepCompactions makes the next epoch record the gaps of a rewind, by partition, in place of the earlier ones.
+// KeepCompactions makes the next epoch record the gaps that a rewind has found, by partition. They replace the gaps of
+// earlier rewinds.
 func (c *Epoch) KeepCompactions(all map[string]Compaction) { c.compactions = all }
 
-// CompactionAhead returns the gap of a partition if its position is still before that, and otherwise nil.
+// CompactionAhead returns the recorded gap of a partition if position is still before the gap's Until, and otherwise nil.
 func (c *Epoch) CompactionAhead(tp client.TopicPartition, position int64) *Compaction {
 	if found := c.compactions[tp.String()]; position < found.Until {
 		return &found
@@ -39,8 +43,8 @@ func (c *Epoch) CompactionAhead(tp client.TopicPartition, position int64) *Compa
 	return nil
 }
 
-// Compacted returns the holes in the offsets [from, until). Nothing but the batches shows them, so it reads them all,
-// unless the topic is known not to be compacted.
+// Compacted returns the holes in the offsets [from, until). Only the batch headers show holes, so it fetches the whole
+// range, unless the topic is known not to be compacted.
 func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, until int64) (holes Holes, err error) {
 	configs, err := l.client.TopicConfigs(ctx, tp.Topic)
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) || err == nil && !strings.Contains(configs["cleanup.policy"], "compact") {
@@ -77,7 +81,7 @@ func (l *Log) readHoles(ctx context.Context, tp client.TopicPartition, from, unt
 	return holes, nil
 }
 
-// add takes the next batch, which was expected at the offset from.
+// add updates the holes with the header of the next batch, which was expected at the offset from.
 func (holes *Holes) add(h record.Header, from, until int64) {
 	if h.BaseOffset > from {
 		holes.End = min(h.BaseOffset, until)

@@ -18,17 +18,17 @@ const rewoundPrefix = "rewound//"
 // ErrCompacted ends an epoch that may lack records which a rewind has relied on. A take-over then names the gap.
 var ErrCompacted = errors.New("records were removed since the rewind")
 
-// rewoundRange is the offsets [From, Until) of a partition that a rewind has taken to be complete.
-//
-// The log can compact them before the workers have read them again, and a fetch does not fail at a hole. So each
-// epoch checks what it has read of the range before it commits, and a recovery scan checks the rest.
+// rewoundRange is the offsets [From, Until) of a partition, which a rewind has assumed to be complete. The log can
+// compact this range before the workers have read it again, and a fetch does not fail at a hole. So before an epoch
+// commits, it checks the part of the range that it has read. A recovery scan checks the rest.
 type rewoundRange struct {
 	TopicID string `json:"topic_id,omitempty"`
 	From    int64  `json:"from"`
 	Until   int64  `json:"until"`
-	// Uncompacted is set if the topic's policy had no compaction at the rewind. The range is then checked only once it has.
+	// Uncompacted is set if the topic's cleanup.policy had no compaction at the rewind. The range is then checked only
+	// once the policy has compaction.
 	Uncompacted bool `json:"uncompacted,omitempty"`
-	// Accepted is set once a run has recorded the loss. Another rewind can end that loss, so it clears this too.
+	// Accepted is set once a run has recorded the loss. Another rewind can end that loss, and so clears Accepted too.
 	Accepted bool `json:"accepted,omitempty"`
 }
 
@@ -46,8 +46,8 @@ func (c *Epoch) ExpectComplete(tp client.TopicPartition, holes Holes, until int6
 	c.setSideRecord(rewoundKey(tp), r)
 }
 
-// CheckRewound returns ErrCompacted if a split has passed a new hole between the last epoch and position.
-// It makes the next epoch delete a range that the last one has left behind.
+// CheckRewound returns ErrCompacted if a split has passed a new hole between the last epoch and position. If the last
+// epoch has already read past the partition's rewoundRange, it makes the next epoch delete that range.
 func (l *Log) CheckRewound(ctx context.Context, last *Epoch, source *dsl.Node, split string, position []byte) error {
 	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]
 	var r rewoundRange
@@ -88,7 +88,7 @@ func (l *Log) scanRewound(ctx context.Context, log *Recorded, resume *Resumption
 	return err
 }
 
-// newHoles returns the holes that need consent in the offsets [from, until) of a range.
+// newHoles returns the holes that need --accept-gap in the offsets [from, until) of a range.
 func (l *Log) newHoles(ctx context.Context, source *dsl.Node, tp client.TopicPartition, r rewoundRange, from, until int64) (Holes, error) {
 	from, until = max(from, r.From), min(until, r.Until)
 	if from >= until || r.Accepted || !l.plan.NeedsReplacedRecords(source) {
@@ -105,7 +105,7 @@ func (l *Log) newHoles(ctx context.Context, source *dsl.Node, tp client.TopicPar
 	return holes, nil
 }
 
-// acceptHoles makes the next epoch record the consent to the holes that a recovery scan has found.
+// acceptHoles makes the next epoch record that the user has accepted the holes that a recovery scan has found.
 func (c *Epoch) acceptHoles(resume *Resumption) {
 	for _, tp := range resume.compacted {
 		var r rewoundRange

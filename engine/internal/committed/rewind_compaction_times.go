@@ -6,8 +6,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// removedRows is a side record that bounds the event times of the rows that compaction had taken from a partition
-// before a rewind. Final windows still count them, but the index is built again from the rows that are left.
+// removedRows is a side record that bounds the event times of the rows that compaction had removed from a partition
+// before a rewind. Final windows still count these rows, but the partition's timeIndex is built again from the rows that
+// are left.
 type removedRows struct {
 	TopicID   string `json:"topic_id,omitempty"`
 	EventTime string `json:"event_time"` // see eventTimeHash

@@ -13,26 +13,25 @@ import (
 )
 
 const (
-	// These prefixes name no operator, so no switch renames their side records.
+	// The keys with these prefixes contain no operator's name, so a Switch does not rename their side records.
 	pointPrefix     = "point//"
 	producersPrefix = "producers//"
 
-	// pointSlots is how many points a shard keeps at most for each doubling of their age in epochs. It keeps fewer
-	// once it has had many epochs, so that it has about pointsKept in all.
+	// pointSlots is the most points that a shard keeps for each doubling of their age in epochs. A shard keeps fewer once
+	// it has had many epochs, so that it has about pointsKept points in all.
 	pointSlots = 8
 	pointsKept = 40
 	// maxProducers bounds the producer IDs of a shard. A transactional ID gets a new one every 32,767 transactions.
 	maxProducers = 512
 )
 
-// RewindPoint is a commit to which a pipeline can return exactly: every result of the input before its positions is
-// either in the sinks' topics before its offsets, or still held by an operator.
+// RewindPoint is a commit to which a pipeline can return exactly. Every result of the input before the point's Inputs is
+// either in the sinks' topics before the point's Outputs, or still held by an operator. Nothing in a record shows which
+// input it came from. So only such a point tells the readers of a topic which records a rewind writes again.
 //
-// Nothing in a record shows which input it came from. So only such a point tells the readers of a topic which
-// records a rewind writes again. A point holds no state, which a backfill computes.
-//
-// Each shard records its part as a side record. The key follows from the epoch's number, so a new point replaces an
-// older one, and the distance between points grows with their age.
+// A point holds no state; a backfill computes that. Each shard stores its part of a point as a side record. The record's
+// key follows from the epoch's number, so a new point replaces an older point, and the distance between points grows with
+// their age.
 type RewindPoint struct {
 	Epoch  uint64 `json:"epoch"`
 	Shard  int    `json:"shard"`
@@ -41,10 +40,11 @@ type RewindPoint struct {
 	// Inputs has the partition, offset and watermark of the shard's splits, by topic.
 	Inputs map[string][][3]int64         `json:"inputs,omitempty"`
 	Holds  map[string]sinkwatermark.Hold `json:"holds,omitempty"` // by "topic/partition"
-	// Operators has those that wait for the watermark, by PointName.
+	// Operators has the operators that wait for the watermark, by PointName.
 	Operators map[string]OperatorPoint `json:"operators,omitempty"`
-	// Outputs has, by topic and partition, an offset between the shard's earlier records and its later ones. It is null
-	// for a topic that has no such offsets. The pipeline had written nothing to a topic that it lacks.
+	// Outputs has, by topic and partition, an offset that separates the records that the shard wrote before the point
+	// from the records that it wrote later. The entry is null for a topic that has no such offsets. If a topic has no
+	// entry, the pipeline had written nothing to it.
 	Outputs map[string][]int64 `json:"outputs,omitempty"`
 	// Marked is set if any sink had the mark of a rewind.
 	Marked   bool              `json:"marked,omitempty"`
@@ -67,7 +67,8 @@ func (p *RewindPoint) Position(tp client.TopicPartition) (SplitState, bool) {
 	return SplitState{}, false
 }
 
-// PointName returns what an operator is called in a RewindPoint. The name outlasts a rebuild, but not other windows.
+// PointName returns what an operator is called in a RewindPoint. The name survives a rebuild, but changes with the
+// operator's windows.
 func (c *Epoch) PointName(n *dsl.Node) string {
 	return OriginalName(c.StableName(n)) + " " + n.Op.Timing.Grid
 }
@@ -91,7 +92,8 @@ func (c *Epoch) AddInputs(p *RewindPoint, source *dsl.Node) {
 	}
 }
 
-// IsSettled reports whether the sinks have exactly what the operators' watermarks say.
+// IsSettled reports whether the sinks have exactly the results up to the operators' watermarks, and no Switch is under
+// way.
 func (c *Epoch) IsSettled() bool {
 	return len(c.Unfinished)+len(c.ended)+len(c.Provisional) == 0 && !c.EndFlush && !c.HasLedgers && c.switchRecord == nil
 }
@@ -123,8 +125,8 @@ func (o *Outcome) AddRewindPoint(p *RewindPoint) bool {
 	return true
 }
 
-// DropPointsAfter deletes the points that lie after a record, which the epoch reprocesses. Its results follow those
-// points in the sinks, but a rewind to one of them would not write them again.
+// DropPointsAfter deletes the points that lie after a source record which the epoch reprocesses. The record's results
+// follow these points in the sinks' topics, but a rewind to such a point would not write the results again.
 func (o *Outcome) DropPointsAfter(source *dsl.Node, split string, offset int64) {
 	tp, isTopic := o.last.topicSplits[SplitKey{source.Name, split}]
 	for key, p := range o.last.pointParts() {
@@ -167,11 +169,12 @@ func (c *Epoch) ReturnTo(epoch uint64) {
 
 // producers is the side record with the producer IDs under which a shard has written.
 type producers struct {
-	After uint64  `json:"after"` // IDs has those of all later epochs
+	After uint64  `json:"after"` // IDs is complete for all epochs after this epoch
 	IDs   []int64 `json:"ids"`
 }
 
-// AddProducer records the producer ID of the epoch's transaction, which is negative if it has none.
+// AddProducer records the producer ID of the epoch's transaction. id is negative if the pipeline runs without
+// transactions.
 func (o *Outcome) AddProducer(id int64) {
 	c := o.last
 	key := fmt.Sprint(producersPrefix, c.shard)
@@ -189,7 +192,8 @@ func (o *Outcome) AddProducer(id int64) {
 	o.setSideRecord(key, p)
 }
 
-// ProducersOf returns the producer IDs of a shard. They are complete as far as those of ProducersAfter are.
+// ProducersOf returns the recorded producer IDs of a shard. They are complete for the epochs for which ProducersAfter
+// returns IDs.
 func (c *Epoch) ProducersOf(shard int) []int64 {
 	var p producers
 	c.sideRecord(fmt.Sprint(producersPrefix, shard), &p)

@@ -23,13 +23,13 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// While a pipeline is distributed, the splits topic keeps the record of the epoch that has committed the layout.
-// Each shard writes its own to its partition of <pipeline>.shards, which is compacted:
+// While a pipeline is distributed, the splits topic keeps the record of the epoch that has committed the layout. Each
+// shard writes its own records to its partition of <pipeline>.shards, which is compacted:
 //
-//	epoch  a Record with what has changed since; one that is not after the layout's epoch is of an earlier layout
+//	epoch  a Record with what has changed since the layout's epoch; it belongs to an earlier layout unless its epoch is later
 //	stats  the shard's counters, once a second
 //
-// All other records belong to one shard and stay in the splits topic.
+// Every other record, such as a split's position, is written by only one shard and stays in the splits topic.
 
 // The keys of the layout in the splits topic, and of a shard's counters in the shards topic.
 const (
@@ -39,12 +39,13 @@ const (
 
 // Lockstep is the part of a Record that only a shard has.
 type Lockstep struct {
-	Offsets shuffle.Offsets  `json:"offsets"` // in the exchange topic
-	Fronts  []exchange.Front `json:"fronts"`  // that its tasks have been given, by hop
-	// Balance is the rows that it has sent in this layout less those that it has taken, by hop. The sum over
-	// all shards is what the exchange holds.
+	Offsets shuffle.Offsets  `json:"offsets"` // how far the shard has read the exchange topic
+	Fronts  []exchange.Front `json:"fronts"`  // the watermarks that the shard's tasks have been given, by hop
+	// Balance is the number of rows that the shard has sent in this layout, less the number that it has processed, by
+	// hop. The sum over all shards is the number of rows in transit.
 	Balance []int64 `json:"balance,omitempty"`
-	// Draining and Quiet are as its barrier has said. An epoch in which all shards are quiet is a cut.
+	// Draining and Quiet repeat the flags of the shard's barrier. A quiet shard is draining, and has nothing left to
+	// send. An epoch in which all shards are quiet is a cut.
 	Draining bool `json:"draining,omitempty"`
 	Quiet    bool `json:"quiet,omitempty"`
 }
@@ -53,7 +54,8 @@ func shardPartition(p *plan.Plan, shard int) client.TopicPartition {
 	return client.TopicPartition{Topic: p.ShardsTopic(), Partition: int32(shard)}
 }
 
-// Home returns the partition that takes the epoch records. Its offset in the group carries the commit ID.
+// Home returns the partition to which this shard writes its epoch records. The metadata of the group's offset for that
+// partition is the commit ID.
 func (c *Epoch) Home() client.TopicPartition { return home(c.plan, c.Layout, c.shard) }
 
 func home(p *plan.Plan, l *layout.Layout, shard int) client.TopicPartition {
@@ -63,7 +65,7 @@ func home(p *plan.Plan, l *layout.Layout, shard int) client.TopicPartition {
 	return splitsPartition(p)
 }
 
-// ChangeLayout makes the next epoch commit a layout, whose Epoch it sets.
+// ChangeLayout makes the next epoch commit a layout. The committed copy gets that epoch's number as its Epoch.
 func (c *Epoch) ChangeLayout(next *layout.Layout) { c.nextLayout, c.mustCommit = next, true }
 
 // AddShard records where a shard stands in the exchange, and its counters unless they are nil.
@@ -76,7 +78,8 @@ func (o *Outcome) AddShard(at *Lockstep, stats []byte) error {
 	return o.w.Append(tp.Topic, tp.Partition, time.Now().UnixMilli(), []byte(StatsKey), stats)
 }
 
-// writeEpoch writes the epoch's record, after the layout that it commits.
+// writeEpoch writes the epoch's record: to the shards topic in a distributed pipeline, and otherwise to the splits topic,
+// after any new layout that the epoch commits.
 func (o *Outcome) writeEpoch(r *Record) error {
 	c := o.last
 	if c.Layout.Distributed() {
@@ -95,8 +98,9 @@ func (o *Outcome) writeEpoch(r *Record) error {
 	return o.writeRecord(r)
 }
 
-// overlay adds what a shard has committed to the record of its layout. first is set for shard 0. What
-// describes the pipeline stays: a version that only drains a layout must still be reviewed at the cut.
+// overlay adds what a shard has committed to r, the record of the epoch that began the layout. first is set for shard 0.
+// The fields that describe the pipeline, such as names and fingerprints, stay as they are: if a new version only drains
+// the layout, package upgrade must still review its edits at the cut.
 func (r *Record) overlay(shard *Record, first bool) {
 	r.Terms = r.History().joined(shard.History())
 	r.Epoch, r.AtMs = max(r.Epoch, shard.Epoch), max(r.AtMs, shard.AtMs)
@@ -143,7 +147,8 @@ func merged[V any](a, b map[string]V) map[string]V {
 	return all
 }
 
-// readShard returns the last that a shard has committed in a layout, or the zero Record. offsets are those of the group, or nil.
+// readShard returns the last record that a shard has committed in a layout, or the zero Record. offsets holds the group's
+// committed offsets, or is nil.
 func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int, offsets map[client.TopicPartition]client.Committed) (r Record, err error) {
 	tp := shardPartition(l.plan, shard)
 	err = l.readLastEpoch(ctx, tp, offsets[tp], func() (uint64, error) {
@@ -159,7 +164,8 @@ func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int, offse
 	return r, nil
 }
 
-// readLastRecord reads backwards, since the active segment holds the records of many thousands of epochs.
+// readLastRecord returns the last epoch record in a partition of the shards topic. It reads backwards, since the active
+// segment holds the records of many thousands of epochs.
 func (l *Log) readLastRecord(ctx context.Context, tp client.TopicPartition) (r Record, err error) {
 	starts, ends, err := l.bounds(ctx, tp)
 	start, end := starts[tp], ends[tp]
@@ -178,7 +184,7 @@ func (l *Log) readLastRecord(ctx context.Context, tp client.TopicPartition) (r R
 	return r, err
 }
 
-// bounds returns the offsets of partitions that a restore reads.
+// bounds returns the offsets at which a read of whole partitions starts and ends.
 func (l *Log) bounds(ctx context.Context, all ...client.TopicPartition) (starts, ends logrange.Offsets, err error) {
 	until := client.HighWatermark
 	if l.readOnly {
@@ -207,8 +213,8 @@ func (l *Log) readShards(ctx context.Context, of *layout.Layout, offsets map[cli
 	return all, cmp.Or(errs...)
 }
 
-// scanShards completes the recovery scan of a distributed pipeline. A preview sees all shards. A take-over
-// sees its own, and must not mistake the progress of the others for moved offsets.
+// scanShards adds the shards' records to the recovery scan of a distributed pipeline. A preview reads all shards. A
+// take-over reads only its own shard, and must not mistake the progress of the other shards for moved offsets.
 func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePolicy) error {
 	of, record := s.Recorded.Layout, &s.Recorded.Epoch
 	s.LostRows = of != nil && of.LostRows
@@ -259,7 +265,8 @@ func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePoli
 // ErrNoShare means that the layout has no such shard now.
 var ErrNoShare = errors.New("the layout has no share for this shard")
 
-// scansPartition reports whether a recovery scan concerns a partition of a source's topic.
+// scansPartition reports whether a recovery scan concerns a partition of a source's topic. A shard's take-over scans only
+// the partitions that the shard reads.
 func (l *Log) scansPartition(of *layout.Layout, tp client.TopicPartition) bool {
 	return l.readOnly || !of.Distributed() || of.Reader(tp.Topic, tp.Partition) == l.shard
 }
@@ -270,9 +277,9 @@ type Flusher interface {
 	Flush(ctx context.Context) error
 }
 
-// Gather writes the epoch that ends a layout at its cut: the shards' records as one, so that the splits topic
-// holds what one process could have committed. It returns the layout as it is then, how far each
-// shard has read the exchange, and the offsets to commit. The last two are nil if a successor has done all that.
+// Gather writes the epoch that ends a layout at its cut. It merges the shards' records into one record, so that the
+// splits topic holds what one process could have committed. It returns the resulting layout, how far each shard has read
+// the exchange, and the offsets to commit. The last two are nil if another worker has already ended the layout.
 func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attempt uint64) (now *layout.Layout, read []shuffle.Offsets, offsets map[client.TopicPartition]client.Committed, err error) {
 	recorded, err := l.readSplits(ctx)
 	if err != nil {
@@ -297,7 +304,8 @@ func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attem
 	return now, read, offsets, err
 }
 
-// writeCut writes the record of all shards as the next epoch. It returns the layout then, and the offsets to commit.
+// writeCut writes the merged record of all shards as the next epoch. It returns the layout, marked as cut, and the
+// offsets to commit.
 func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record *Record, attempt uint64) (*layout.Layout, map[client.TopicPartition]client.Committed, error) {
 	record.Terms = record.History().with(commitOf(attempt, record.Epoch+1), cut.Shards)
 	record.Epoch++
@@ -327,7 +335,7 @@ func (l *Log) WatchLayout(ctx context.Context, seen func(*layout.Layout)) error 
 		if string(record.Key) != LayoutKey {
 			return
 		}
-		if next := new(layout.Layout); json.Unmarshal(record.Value, next) == nil { // a take-over reports any other
+		if next := new(layout.Layout); json.Unmarshal(record.Value, next) == nil { // a take-over reports a layout that does not parse
 			seen(next)
 		}
 	})

@@ -10,16 +10,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Abandoned is the cause of a BrokenLayout whose records are intact, but which no worker can drain. Ending it by
-// force loses nothing if the operators that still have rows to take are rebuilt. The cut's record lists those, so that
-// no version runs before they are.
+// A new version of a pipeline may be unable to read the rows that the old version's shards have left in the exchange
+// topic. It then ends their layout by force. This file decides whether rebuilding some operators makes up for those rows.
+
+// Abandoned is the cause of a BrokenLayout whose records are intact, but which no worker can drain. Ending such a layout
+// by force loses nothing if the operators that lack the rows in transit are rebuilt. Record.Lacking lists these operators
+// in the record of the cut, so that no version runs before they are rebuilt.
 const Abandoned = "another version has ended the shards"
 
 // Record returns the epoch record of the cut.
 func (r *LossyRecovery) Record() Record { return r.record }
 
-// recordNothingEmitted records that an operator has emitted nothing if no watermark has reached it. A rebuild would otherwise
-// take the results up to the sources' watermarks for written.
+// recordNothingEmitted sets Record.Emitted to MinTime for each operator with a Timing that no watermark has reached. A
+// rebuild would otherwise assume that the results up to the sources' watermarks have been written.
 func (r *LossyRecovery) recordNothingEmitted(p *plan.Plan) {
 	nothing := map[string]int64{}
 	for as, name := range r.record.Names.Owners(dsl.Operator) {
@@ -30,7 +33,8 @@ func (r *LossyRecovery) recordNothingEmitted(p *plan.Plan) {
 	r.record.Emitted = merged(nothing, r.record.Emitted)
 }
 
-// leaveToRebuild turns the lost rows into operators that must be rebuilt, if that recovers all of them.
+// leaveToRebuild replaces r.Lost with a list of operators to rebuild, provided that these rebuilds recover all lost rows.
+// rows holds the number of rows in transit, by hop.
 func (r *LossyRecovery) leaveToRebuild(p *plan.Plan, rows []int64) {
 	sent := r.broken.Layout.Traffic
 	if sent == nil || len(sent.Hops) != len(rows) || len(r.record.Unfinished) > 0 {
@@ -56,8 +60,9 @@ func (r *LossyRecovery) leaveToRebuild(p *plan.Plan, rows []int64) {
 	r.Lost = nil
 }
 
-// recoveredBy returns the operator whose rebuild makes up for the rows of a hop. A rebuild writes no results of its own.
-// So they must be a table, whose sinks are refreshed, or must still wait for the watermark.
+// recoveredBy returns the operator whose rebuild makes up for the rows that were lost on a hop. A rebuild writes no
+// results of its own. So the lost rows must belong to a table, whose sinks are refreshed, or to results that still wait
+// for the watermark.
 func recoveredBy(p *plan.Plan, hop layout.Hop) (operator string, ok bool) {
 	if hop.Sink {
 		n, sink := nodeThatWas(p, dsl.Operator, hop.From), nodeThatWas(p, dsl.Sink, hop.To)
@@ -89,8 +94,8 @@ func nodeThatWas(p *plan.Plan, kind dsl.Kind, name string) *dsl.Node {
 	return nil
 }
 
-// Repeats reports whether a rebuild of an operator could write results a second time, because only some shards
-// have emitted them. as is its stable name.
+// Repeats reports whether a rebuild of an operator could write results a second time, because only some shards have
+// emitted them. The argument as is the operator's stable name.
 func (r *LossyRecovery) Repeats(n *dsl.Node, as string) bool {
 	most, known := r.mostEmitted[as]
 	return n.Op.Timing != nil && n.Table == nil && known && most != r.record.Emitted[as]

@@ -14,12 +14,13 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Shards reach a cut only through the exchange, and from their records. If the log loses either, the
-// layout is ended by force instead:
+// Shards can reach a cut only if the exchange topic and their records in the shards topic are intact. If the log loses
+// either, the layout is ended by force instead:
 //
 //  1. The shard that finds the damage takes shard 0's transactional ID, and marks the layout as broken.
 //  2. No shard takes over or repeats an epoch in a broken layout.
-//  3. Shard 0 fences all shards, so their last commits are final, and gathers those; see shards_lossy_recovery.go.
+//  3. Shard 0 fences all shards, so that their last commits are final, and merges these commits; see
+//     shards_lossy_recovery.go.
 
 // BrokenLayout is the error of a take-over that cannot continue a layout of several shards.
 type BrokenLayout struct {
@@ -32,8 +33,9 @@ func (b *BrokenLayout) Error() string { return b.Cause }
 // markerLag is ample time for a commit's markers to reach all of its partitions.
 const markerLag = time.Second
 
-// inspectShards returns the records of the shards that a recovery scan concerns, or what keeps one of them from continuing.
-// offsets are those of the group.
+// inspectShards returns the last records of the shards that a recovery scan concerns: all shards in a preview, and
+// otherwise the log's own shard. If the layout cannot continue, it returns the cause instead. offsets holds the group's
+// committed offsets.
 func (l *Log) inspectShards(ctx context.Context, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) (all []Record, cause string, err error) {
 	if of.Broken != "" {
 		return nil, of.Broken, nil
@@ -60,7 +62,7 @@ func (l *Log) findLostTopics(ctx context.Context, of *layout.Layout) (cause stri
 	return "", nil
 }
 
-// deletedSinceLayout reports whether a topic is not the one that a layout began with.
+// deletedSinceLayout reports whether a topic is missing, or has another ID than when the layout began.
 func (l *Log) deletedSinceLayout(ctx context.Context, of *layout.Layout, topic string) (bool, error) {
 	t, err := l.client.DescribeTopic(ctx, topic)
 	if errors.Is(err, client.ErrUnknownTopic) {
@@ -73,7 +75,8 @@ func (l *Log) deletedSinceLayout(ctx context.Context, of *layout.Layout, topic s
 	return now != was && now != unknown && was != unknown, nil
 }
 
-// findLostRecords reads the log starts before the records, so that a shard's progress never looks like a loss.
+// findLostRecords is the part of inspectShards that looks for lost records in the shards topic and the exchange topic. It
+// reads the exchange's log start offsets before the shards' records, so that a shard's progress never looks like a loss.
 func (l *Log) findLostRecords(ctx context.Context, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) (all []Record, cause string, err error) {
 	first, exchange := 0, logrange.Partitions(l.plan.ExchangeTopic(), 2*of.Shards)
 	if !l.readOnly {
@@ -117,12 +120,13 @@ func readUntil(of *layout.Layout, shard int, r *Record) shuffle.Offsets {
 	return r.Lockstep.Offsets
 }
 
-// lacksRecord reports whether the group's offsets show a later commit of a shard than its record.
+// lacksRecord reports whether the group's offsets show that a shard has committed a later epoch than its record r.
 func (l *Log) lacksRecord(of *layout.Layout, shard int, r *Record, offsets map[client.TopicPartition]client.Committed) bool {
 	return l.committedEpoch(offsets[shardPartition(l.plan, shard)]) > max(r.Epoch, of.Epoch)
 }
 
-// Intact reports whether a shard can repeat an epoch that has failed. It must have ended that epoch's transaction.
+// Intact reports whether a layout is still current and undamaged, so that a shard can repeat an epoch that has failed.
+// The shard must have ended that epoch's transaction.
 func (l *Log) Intact(ctx context.Context, of *layout.Layout) (bool, error) {
 	if _, cause, err := l.inspectShards(ctx, of, nil); cause != "" || err != nil {
 		return false, err
@@ -131,7 +135,8 @@ func (l *Log) Intact(ctx context.Context, of *layout.Layout) (bool, error) {
 	return err == nil && layout.Newer(of, now.Layout) == of, err
 }
 
-// MarkBroken writes that a layout is broken, unless it has ended. w must have just fenced shard 0.
+// MarkBroken writes to the splits topic that a layout is broken, unless the layout has ended meanwhile. w must have just
+// fenced shard 0.
 func (l *Log) MarkBroken(ctx context.Context, w Writer, b *BrokenLayout) error {
 	now, err := l.readSplits(ctx)
 	if err != nil || layout.Newer(b.Layout, now.Layout) != b.Layout {

@@ -16,20 +16,21 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// LossyRecovery is what remains of a layout that cannot reach a cut. Each shard's state and positions are
-// those of its last commit. The rows that one shard had sent and another had not taken cannot be computed
-// again: their sender's state and its other output have moved on.
+// LossyRecovery is what remains of a layout that cannot reach a cut. Each shard has the state and positions of its last
+// commit. The rows that one shard had sent and another had not yet processed cannot be computed again, because the
+// sender's state and its other output have moved on.
 type LossyRecovery struct {
-	Lost []Loss // the rows that were sent and not taken
+	Lost []Loss // the rows that were sent and not processed
 
 	broken   *BrokenLayout
 	pipeline string
 	record   Record
 
-	mostEmitted map[string]int64 // by any shard
+	mostEmitted map[string]int64 // the highest Record.Emitted of any shard
 }
 
-// LossyRecovery puts the shards' last commits together. Unless all shards are fenced, they may still commit more.
+// LossyRecovery merges the last commits of a broken layout's shards. The result is final only if all shards are fenced,
+// since they could otherwise commit more.
 func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecovery, error) {
 	of := b.Layout
 	offsets, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, !l.readOnly)
@@ -74,8 +75,8 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 	return s, nil
 }
 
-// leastEmitted returns what all shards have emitted, although some may be an epoch ahead. A rebuild then
-// repeats a result rather than omits it.
+// leastEmitted returns the lowest Record.Emitted of each operator over all shards, of which some may be an epoch ahead. A
+// rebuild then repeats a result rather than omits it.
 func leastEmitted(before map[string]int64, all []Record) (least map[string]int64) {
 	for shard, r := range all {
 		own := merged(before, r.Emitted)
@@ -93,7 +94,7 @@ func leastEmitted(before map[string]int64, all []Record) (least map[string]int64
 	return least
 }
 
-// balanceOf returns how many rows were sent and not taken, by hop.
+// balanceOf returns how many rows were sent and not processed, by hop.
 func balanceOf(all []Record) (rows []int64) {
 	for _, r := range all {
 		if r.Lockstep != nil {
@@ -103,13 +104,13 @@ func balanceOf(all []Record) (rows []int64) {
 	return rows
 }
 
-// inTransit returns those rows as losses.
+// inTransit returns the rows that were sent and not processed, as one Loss for each hop.
 func inTransit(p *plan.Plan, all []Record) (lost []Loss) {
 	rows, hops := balanceOf(all), p.Hops()
 	for hop, n := range rows {
 		switch {
 		case n == 0:
-		case len(rows) != len(hops): // of another version
+		case len(rows) != len(hops): // the records are of another version, with other hops
 			lost = append(lost, Loss{p.Sources[0].Head, n, fmt.Sprintf("%d rows on their way", n)})
 		case plan.Keyed(hops[hop].To) && hops[hop].To.Op.Combine.BetweenWorkers():
 			lost = append(lost, Loss{hops[hop].To, n, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
@@ -120,7 +121,7 @@ func inTransit(p *plan.Plan, all []Record) (lost []Loss) {
 	return lost
 }
 
-// Sum returns a new slice with the sums of two balances, of which the first may be empty.
+// Sum adds two values of Lockstep.Balance into a new slice. a may be empty.
 func Sum(a, b []int64) []int64 {
 	sum := slices.Clone(b)
 	for hop := range min(len(a), len(b)) {
@@ -129,12 +130,14 @@ func Sum(a, b []int64) []int64 {
 	return sum
 }
 
-// unseenEpochs is more than shards can commit in refreshEvery, during which an idle one need not touch the
-// offsets of its sources. Checkpoints and sinks rely on numbers that are never used twice.
+// unseenEpochs is added to the epoch number when the shards' records are lost, because checkpoints and sinks rely on
+// numbers that are never used twice. It is more epochs than shards can commit in refreshEvery, during which an idle shard
+// need not commit the offsets of its sources.
 const unseenEpochs = 1 << 20
 
-// followGroup brings a record up to date without the shards' own. The group's offsets were committed with
-// the state, so they say how far the sources are read. The outboxes deliver again what may not have arrived.
+// followGroup brings a record up to date from the group's offsets, when the shards' own records are lost. The offsets
+// were committed with the state, so they show how far the sources have been read. The outboxes deliver again the rows
+// that may not have arrived.
 func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) error {
 	r.Offsets = merged(r.Offsets, nil)
 	r.Watermarks = merged(r.Watermarks, nil)

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// DistributedSpecs returns the settings of the shards topic and the exchange topic. They suffice for any number
-// of shards, since there are never more than state partitions.
+// DistributedSpecs returns the settings of the shards topic and the exchange topic. The topics have enough partitions for
+// any layout, since there are never more shards than state partitions.
 func DistributedSpecs(p *plan.Plan) []client.TopicSpec {
 	most := int32(p.Graph.Options.StatePartitions)
 	shards, exchange := SplitsSpec(p), TrimmedSpec(p.ExchangeTopic(), 2*most)
@@ -24,8 +24,8 @@ func DistributedSpecs(p *plan.Plan) []client.TopicSpec {
 	return []client.TopicSpec{shards, exchange}
 }
 
-// PrepareDistributed creates the topics that a layout of several shards needs, and notes in it which they are and
-// where it begins in them. No other layout may be running.
+// PrepareDistributed creates the topics that a layout of several shards needs. It stores their IDs in next, and the
+// offsets at which next begins in the exchange topic. No other layout may be running.
 func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error {
 	specs := DistributedSpecs(l.plan)
 	next.TopicIDs = map[string]string{}
@@ -48,7 +48,8 @@ func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error
 	return err
 }
 
-// ensureEnoughPartitions creates a topic unless it exists. One that someone else has created may have more partitions.
+// ensureEnoughPartitions creates a topic unless it exists, and fails if it has too few partitions. A topic that someone
+// else has created may have more partitions than spec.
 func (l *Log) ensureEnoughPartitions(ctx context.Context, spec client.TopicSpec) (*client.Topic, error) {
 	switch has, err := l.Partitions(ctx, spec.Name); {
 	case errors.Is(err, client.ErrUnknownTopic):

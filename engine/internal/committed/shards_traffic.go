@@ -9,6 +9,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
+// A version of a pipeline with another Shape can often still drain the rows that the last version has left in the
+// exchange topic. The layout records what these rows look like, and Refits converts them.
+
 // TrafficOf describes what the shards of a pipeline send each other.
 func TrafficOf(p *plan.Plan) *layout.Traffic {
 	t := &layout.Traffic{Frame: shapeWith(p, describeStageFrame), Operators: map[string]layout.Receiver{}}
@@ -45,13 +48,15 @@ func describeStageFrame(w io.Writer, n *dsl.Node) {
 	}
 }
 
-// migratesOwnState reports whether an operator can take up state of another layout by itself, without the work of a take-over.
+// migratesOwnState reports whether an operator can read state of another layout by itself, without a conversion in the
+// take-over.
 func migratesOwnState(n *dsl.Node) bool {
 	op := n.Op
 	return op.ReadsLayout != nil && op.Combine == nil && n.Table == nil && (op.Timing == nil || op.Timing.FormerLayout == "")
 }
 
-// Refits returns how a pipeline takes the rows in a layout of another shape, or false if it cannot drain that layout.
+// Refits returns how a pipeline converts the rows that a layout of another shape has left in the exchange topic, by
+// operator input. ok is false if the pipeline cannot drain that layout.
 func Refits(p *plan.Plan, sent *layout.Traffic) (_ map[plan.Input]*plan.Refit, ok bool) {
 	if sent == nil || sent.Frame != shapeWith(p, describeStageFrame) {
 		return nil, false
@@ -69,7 +74,7 @@ func Refits(p *plan.Plan, sent *layout.Traffic) (_ map[plan.Input]*plan.Refit, o
 		for i, columns := range was.Inputs {
 			in := plan.Input{Node: n, Index: i}
 			r, ok := p.RefitOf(in, columns)
-			if !ok || r != nil && r.Missing != nil && n.Op.Holds != nil && !migratesOwnState(n) { // its buffered rows lack them too
+			if !ok || r != nil && r.Missing != nil && n.Op.Holds != nil && !migratesOwnState(n) { // the operator's buffered rows lack the missing columns too
 				return nil, false
 			}
 			if r != nil {

@@ -76,9 +76,9 @@ func describeRecord(w io.Writer, n *dsl.Node) {
 	}
 }
 
-// Shape returns a hash of all that gives the rows in the exchange topic and the shards' records their
-// meaning. A version of the same shape can drain what another has left there, so a failing expression
-// or an error policy can be changed after a crash.
+// Shape returns a hash of all that gives meaning to the rows in the exchange topic and to the shards' records. A version
+// can drain the rows that another version of the same shape has left there. So a failing expression or an error policy
+// can be changed after a crash.
 func Shape(p *plan.Plan) string { return shapeWith(p, describeStageShape) }
 
 func shapeWith(p *plan.Plan, describeStage func(io.Writer, *dsl.Node)) string {
@@ -114,7 +114,7 @@ func describeStageShape(w io.Writer, n *dsl.Node) {
 }
 
 func describeSinkShape(w io.Writer, n *dsl.Node) {
-	if plan.InShardZero(n) { // no row travels to any other
+	if plan.InShardZero(n) { // no row travels between shards to any other sink
 		fmt.Fprintf(w, "sink %q\n", n.Name)
 		describeRows(w, n)
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// CheckStreamTopics fails if the topic of a stream is gone that the pipeline's last version wrote too. An empty topic in
-// its place would hide the loss, could have other partitions, and would stand in the way of a restore. A table's topic
-// loses nothing, since the table is written again.
+// CheckStreamTopics fails if a sink writes a stream to a topic that has been deleted since the pipeline's last version
+// wrote to it. Creating an empty topic would hide the loss, could give it another number of partitions, and would block a
+// restore from a backup. Topics of tables are not checked, since a table is written again in full.
 func (l *Log) CheckStreamTopics(ctx context.Context) error {
 	for _, t := range l.plan.Topics() {
 		if !t.Writes || t.Table || t.Own {

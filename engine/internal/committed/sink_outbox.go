@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Outbox is the record of a sink's outbox. It is immutable once an epoch holds it.
+// Outbox is what an epoch records about a sink's outbox: the internal topic in which committed rows wait for their
+// delivery to a remote target. It is immutable once an epoch holds it.
 type Outbox struct {
 	UID        UID              `json:"uid"`
 	TopicID    string           `json:"topic_id,omitempty"` // in hex
@@ -26,7 +27,7 @@ type Outbox struct {
 	Partitions []OutboxProgress `json:"partitions"`
 	// Continues is set if an earlier outbox of the sink has delivered to the same target.
 	Continues bool `json:"continues,omitempty"`
-	// Inherits is set if the target must still have those rows.
+	// Inherits is set if the target must still have the rows that the earlier outbox has delivered.
 	Inherits bool `json:"inherits,omitempty"`
 }
 
@@ -35,12 +36,12 @@ type Outbox struct {
 //	Start ≤ Kept ≤ Done ≤ To ≤ End
 //	               └ open ┘└ waiting ┘
 type OutboxProgress struct {
-	Start int64 `json:"start"` // where the UID began
-	Done  int64 `json:"done"`  // the target has everything before it
+	Start int64 `json:"start"` // the offset at which the outbox's UID began
+	Done  int64 `json:"done"`  // the target has all rows before this offset
 	To    int64 `json:"to"`    // the end of the open delivery, or Done
 	End   int64 `json:"end"`   // the end of the last epoch that wrote rows
 
-	// Of the delivery that was opened last; see connectors.Delivery.
+	// Nonce and OpenedMs describe the delivery that was opened last; see connectors.Delivery.
 	Nonce    string `json:"nonce,omitempty"`
 	OpenedMs int64  `json:"opened_ms,omitempty"`
 	// Resent is the end of the rows that may have been delivered under other IDs, although Done does not say so.
@@ -53,11 +54,12 @@ type OutboxProgress struct {
 	// SinceMs is when the oldest waiting row was written.
 	SinceMs int64 `json:"since_ms,omitempty"`
 
-	// Partial counts the waiting rows that have followed the last whole epoch. If there are any, they begin at Whole.
+	// Partial counts the waiting rows that have followed the last whole epoch, after which the sink has only complete
+	// transactions of its changefeed. If there are any such rows, they begin at the offset Whole.
 	Partial Tally `json:"partial,omitzero"`
 	Whole   int64 `json:"whole,omitempty"`
 
-	// Kept is what Done was at KeptMs. The records before it are the next to be trimmed.
+	// Kept is the value that Done had at the time KeptMs. The records before Kept are the next to be deleted.
 	Kept   int64 `json:"kept"`
 	KeptMs int64 `json:"kept_ms"`
 }
@@ -82,8 +84,8 @@ func (t Tally) Plus(o Tally) Tally { return Tally{t.Rows + o.Rows, t.Bytes + o.B
 // Minus returns the difference, which is never negative.
 func (t Tally) Minus(o Tally) Tally { return Tally{max(t.Rows-o.Rows, 0), max(t.Bytes-o.Bytes, 0)} }
 
-// Backlog returns what the target does not have yet, and whether there is any. Without
-// transactions the count may be too low: failed epochs leave rows that nobody has counted.
+// Backlog counts the rows that the target does not have yet, and reports whether there are any. Without transactions the
+// count may be too low, since failed epochs leave rows that were never counted.
 func (o *Outbox) Backlog() (all Tally, waits bool) {
 	for _, p := range o.Partitions {
 		all, waits = all.Plus(p.Open).Plus(p.Waiting), waits || p.Done < p.End
@@ -91,7 +93,7 @@ func (o *Outbox) Backlog() (all Tally, waits bool) {
 	return all, waits
 }
 
-// continueFrom makes a new outbox continue where an earlier one has left the same target.
+// continueFrom makes a new outbox continue where an earlier outbox has left the same target.
 func (o *Outbox) continueFrom(earlier Outbox) {
 	delivered, target := false, ""
 	for _, p := range earlier.Partitions {
@@ -166,7 +168,8 @@ func (s OutboxShape) Change(now OutboxShape) string {
 	return ""
 }
 
-// SetOutboxes records the progress of all outboxes, by stable name. Without it, that stays as it was.
+// SetOutboxes records the progress of all outboxes, by stable name. Without this call, the epoch repeats the last epoch's
+// progress.
 func (o *Outcome) SetOutboxes(all map[string]Outbox) { o.Outboxes = all }
 
 // findOutboxLosses returns, by stable name, why an outbox cannot continue where its record stands.
@@ -218,9 +221,9 @@ func (o *Outbox) IsIn(t *client.Topic) bool {
 	return len(t.Partitions) >= len(o.Partitions) && (o.TopicID == "" || t.ID == [16]byte{} || o.TopicID == hex.EncodeToString(t.ID[:]))
 }
 
-// PrepareOutboxes makes the next epoch record the outboxes of the present pipeline. One that is new,
-// has another shape or has lost records begins a new UID at its topic's end. The caller has made sure
-// that the rows which this discards may go.
+// PrepareOutboxes makes the next epoch record the outboxes of the present pipeline. An outbox that is new, has another
+// shape or has lost records begins a new UID at its topic's end. The caller has made sure that the waiting rows may be
+// discarded.
 func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryScan) error {
 	gone, now := maps.Clone(last.Outboxes), map[string]Outbox{}
 	for _, n := range l.plan.Outboxes() {
@@ -255,7 +258,8 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 	return nil
 }
 
-// newOutbox creates or widens a topic. A sink with fewer writers leaves the last partitions unused.
+// newOutbox creates an outbox's topic or adds partitions to it, and returns an empty outbox at the topic's end. A sink
+// with fewer writers than partitions leaves the last partitions unused.
 func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox, error) {
 	box := Outbox{UID: UID(connectors.NewUID()), Shape: ShapeOf(n)}
 	has, err := l.Partitions(ctx, topic)
@@ -266,7 +270,7 @@ func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox,
 		if err = l.checkNoRetention(ctx, topic); err == nil && has < box.Shape.Writers {
 			err = l.client.GrowTopic(ctx, topic, int32(box.Shape.Writers))
 		} else if err == nil {
-			err = l.client.EnsureTopics(ctx, client.TopicSpec{Name: topic}) // the client may remember a deleted one
+			err = l.client.EnsureTopics(ctx, client.TopicSpec{Name: topic}) // the client may remember a deleted topic of this name
 		}
 	}
 	if err != nil {
@@ -288,7 +292,8 @@ func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox,
 	return box, err
 }
 
-// checkNoRetention refuses a topic that someone else has created with a cluster's defaults.
+// checkNoRetention fails if retention or compaction can delete a topic's records, as when someone else has created the
+// topic with a cluster's defaults.
 func (l *Log) checkNoRetention(ctx context.Context, topic string) error {
 	configs, err := l.client.TopicConfigs(ctx, topic)
 	if errors.Is(err, client.ErrNotAuthorized) {

@@ -2,8 +2,8 @@ package committed
 
 import "encoding/binary"
 
-// Before sinks had ledgers, an end-of-input flush wrote the hashes of its rows to the splits topic. They become
-// entries of the ledgers in the first epoch.
+// Before sinks had ledgers, an end-of-input flush wrote the hashes of its rows to the splits topic. The first epoch of
+// this release turns these hashes into entries of the ledgers; see package ledger.
 
 const provisionalKind = "provisional"
 
@@ -28,7 +28,7 @@ func (r *provisionalRows) add(rec provisionalRecord) {
 	}
 }
 
-// loadLedgers notes what the last end-of-input flush has left in the sinks.
+// loadLedgers loads whether the last end-of-input flush has left provisional rows in the sinks.
 func (c *Epoch) loadLedgers(log *Recorded) {
 	c.HasLedgers, c.Provisional = log.Epoch.Ledgers, map[string]provisionalRows{}
 	for sink, rows := range log.provisional {
@@ -38,7 +38,7 @@ func (c *Epoch) loadLedgers(log *Recorded) {
 	}
 }
 
-// RetireProvisional supersedes the records with empty ones, and reports whether there were any.
+// RetireProvisional overwrites the provisional records with empty records, and reports whether there were any.
 func (c *Epoch) RetireProvisional(w Writer) (bool, error) {
 	for sink := range c.Provisional {
 		if err := c.write(w, provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: c.Number.Load() + 1}); err != nil {

@@ -2,8 +2,8 @@ package committed
 
 import "context"
 
-// RecreatedTarget returns the topic of a table's sink that is no longer the one which the table was written
-// to, or "". A failed look-up is left to the next call.
+// RecreatedTarget returns the topic of a table's sink that has been deleted and created again since the table was written
+// to it, or "". A failed look-up is left to the next call.
 func (l *Log) RecreatedTarget(ctx context.Context, last *Epoch) string {
 	written := last.Fingerprints
 	if last.Layout.Distributed() { // a shard's take-over refreshes no sink

@@ -8,8 +8,11 @@ import (
 	"github.com/millrace/millrace/internal/query/outputs"
 )
 
-// findTrimmedTargets returns the topics of tables that have deleted records since their last refresh began, or
-// ever if they have had none. Such a topic lacks the rows that have not changed since.
+// A refresh writes all rows of a table to its sink again. Epochs record where the last refresh began in each topic, so
+// that a later run can tell whether the topic still holds the whole table.
+
+// findTrimmedTargets returns the topics of tables that have deleted records written since their last refresh began. For a
+// topic without a refresh, any deleted record counts. Such a topic can lack the rows that have not changed since.
 func (l *Log) findTrimmedTargets(ctx context.Context, refreshes outputs.Refreshes) (map[string]bool, error) {
 	trimmed := map[string]bool{}
 	for _, n := range l.plan.TableSinks() {
@@ -36,7 +39,7 @@ func (l *Log) findTrimmedTargets(ctx context.Context, refreshes outputs.Refreshe
 // Trimmed reports whether the topic of a table's sink has deleted records that may be the last of their keys.
 func (s *RecoveryScan) Trimmed(sink *dsl.Node) bool { return s.trimmedTargets[sink.Sink.Topic] }
 
-// MarkEnd returns a mark at the end of a sink's topic, or nil if it has none.
+// MarkEnd returns a mark at the end of a sink's topic, or nil if the sink has no topic.
 func (l *Log) MarkEnd(ctx context.Context, sink *dsl.Node) (*outputs.Mark, error) {
 	if sink.Sink.Topic == "" {
 		return nil, nil

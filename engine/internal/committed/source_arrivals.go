@@ -14,14 +14,16 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// The arrivals topic has one partition. Each record is an arrivals.Span, under the key "TOPIC/PARTITION TOPIC-ID".
+// If a source takes its event time from a record's arrival, a replay must find the same times. So epochs store them in
+// the arrivals topic, which has one partition. Each record is an arrivals.Span, under the key "TOPIC/PARTITION TOPIC-ID".
 // Only replays read the topic, so its size does not slow down a take-over.
 
-// repeatedArrivalsKey names the side record that holds, by partition, the offset up to which the last rewind makes the
-// workers repeat recorded times.
+// repeatedArrivalsKey names a side record with an offset for each partition. Up to that offset, the workers reuse the
+// recorded arrival times when they read records again after the last rewind.
 const repeatedArrivalsKey = "arrivals"
 
-// arrivalsSpec returns the settings of the arrivals topic, which must outlast the records that it dates.
+// arrivalsSpec returns the settings of the arrivals topic. Its retention must outlast the source records whose arrival
+// times it holds.
 func (l *Log) arrivalsSpec(ctx context.Context) (client.TopicSpec, error) {
 	spec := TrimmedSpec(l.plan.ArrivalsTopic(), 1)
 	var longest time.Duration
@@ -64,7 +66,8 @@ func (l *Log) recordLife(ctx context.Context, source *dsl.Node) (life time.Durat
 
 func arrivalsKey(tp client.TopicPartition, topicID string) string { return tp.String() + " " + topicID }
 
-// AddArrivals records when the epoch has read the records of a split. It must follow AddSplit, and accepts nil.
+// AddArrivals records the arrival times of the records that the epoch has read from a split. It must follow AddSplit. It
+// does nothing if read is nil.
 func (o *Outcome) AddArrivals(source *dsl.Node, split string, read *arrivals.Span) error {
 	if read == nil {
 		return nil
@@ -81,10 +84,10 @@ func (o *Outcome) AddArrivals(source *dsl.Node, split string, read *arrivals.Spa
 	return nil
 }
 
-// Arrivals holds the journals of partitions.
+// Arrivals holds the recorded arrival times of each partition.
 type Arrivals map[client.TopicPartition]*arrivals.Journal
 
-// ReadArrivals returns a journal, which can be empty, for each of some partitions.
+// ReadArrivals reads the arrivals topic, and returns a journal for each of the given partitions. A journal can be empty.
 func (l *Log) ReadArrivals(ctx context.Context, last *Epoch, partitions []client.TopicPartition) (Arrivals, error) {
 	all, byKey := Arrivals{}, map[string]*arrivals.Journal{}
 	for _, tp := range partitions {
@@ -109,7 +112,8 @@ func (l *Log) ReadArrivals(ctx context.Context, last *Epoch, partitions []client
 	return all, nil
 }
 
-// RepeatArrivals makes the next epoch record that the workers must repeat these journals, and no others.
+// RepeatArrivals makes the next epoch record that the workers must reuse the arrival times in these journals. It replaces
+// what an earlier rewind has asked for.
 func (c *Epoch) RepeatArrivals(journals Arrivals) {
 	if len(journals) == 0 {
 		c.setSideRecord(repeatedArrivalsKey, nil)
@@ -122,7 +126,8 @@ func (c *Epoch) RepeatArrivals(journals Arrivals) {
 	c.setSideRecord(repeatedArrivalsKey, ends)
 }
 
-// RepeatedArrivals returns, by split, the journals that a rewind has left a source to repeat.
+// RepeatedArrivals returns, by split, the arrival times that a source must reuse because a rewind makes it read the
+// records again.
 func (l *Log) RepeatedArrivals(ctx context.Context, last *Epoch, source *dsl.Node, splits []connectors.Split) (map[string]*arrivals.Journal, error) {
 	var ends map[string]int64
 	if !l.plan.RecordsArrivals(source) || !last.sideRecord(repeatedArrivalsKey, &ends) {

@@ -2,8 +2,8 @@ package committed
 
 import "github.com/millrace/millrace/dsl"
 
-// SeparateSources returns the members of changefeeds whose positions are those of a source that is read by
-// itself. together is set if any other member has a position.
+// SeparateSources returns the sources of changefeeds whose committed positions were written while the source was read by
+// itself. together is set if any source of a changefeed has a position that was written by the shared changefeed.
 func (c *Epoch) SeparateSources() (separate []*dsl.Node, together bool) {
 	for _, f := range c.plan.Sources {
 		feed := f.Head.Source.Changefeed

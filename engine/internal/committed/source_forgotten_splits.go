@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// Forgotten is splits of a source that are gone for good. No task reads them.
+// Forgotten lists splits of a source that are gone for good, such as deleted files. No task reads them.
 type Forgotten struct {
 	Source  *dsl.Node
 	Splits  []string

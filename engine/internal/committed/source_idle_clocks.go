@@ -4,17 +4,18 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 )
 
-// clocksKey is that of the side record with the clocks of silent sources. Their watermarks stand still until a result
-// is due, so a pipeline that restarts every hour would otherwise never close the window of a day.
+// clocksKey names the side record with the clocks of silent sources, which are sources without an active split. The
+// watermark of a silent source stands still until a result is due. Without this record, a pipeline that restarts every
+// hour would never close a window of one day.
 const clocksKey = "clocks"
 
-// Clocks returns the clocks for which a result waits, by the names of their sources.
+// Clocks returns the committed clocks of the silent sources for which a result waits, by source name.
 func (c *Epoch) Clocks() (clocks map[string]eventtime.Clock) {
 	c.sideRecord(clocksKey, &clocks)
 	return clocks
 }
 
-// AddClocks records what Clocks returns. Shard 0 does so for all.
+// AddClocks records the clocks that Epoch.Clocks returns. Only shard 0 records them, on behalf of all shards.
 func (o *Outcome) AddClocks(clocks map[string]eventtime.Clock) {
 	switch {
 	case o.last.shard != 0:

@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// An intake is read like any source topic, with offsets in the pipeline's group. Only its name is
-// special: it follows the source's stable name, and so depends on the last epoch.
+// An intake is an internal topic in which a source stores the records that it receives. It is read like any source topic,
+// with offsets in the pipeline's group. Only its name is special: the name contains the source's stable name, and so
+// depends on the last epoch.
 
 // intakeSpec returns the settings of an intake's topic.
 func intakeSpec(topic string) client.TopicSpec {
@@ -40,8 +41,8 @@ func (r *Record) Intake(p *plan.Plan, as string) plan.Intake {
 	return plan.Intake{Topic: topic, Read: r.Offsets[client.TopicPartition{Topic: topic}.String()]}
 }
 
-// intakesAfter returns the stable names that the sources with an intake have after an epoch. It returns none
-// if their `was` contradict each other, which Epoch.Load reports.
+// intakesAfter returns the stable name that each source with an intake has after an epoch. It returns nil if the `was`
+// settings in the pipeline file contradict each other, which Epoch.Load reports.
 func intakesAfter(p *plan.Plan, last *Record) map[*dsl.Node]string {
 	names, err := nameNodes(p.Graph, last.Names, last.Dropped)
 	if err != nil {
@@ -54,7 +55,8 @@ func intakesAfter(p *plan.Plan, last *Record) map[*dsl.Node]string {
 	return found
 }
 
-// nameIntakes tells the plan the stable names after an epoch, and reports whether a topic has changed.
+// nameIntakes gives the plan the stable names of the intakes after an epoch, and reports whether the name of a topic has
+// changed.
 func (l *Log) nameIntakes(last *Record) (changed bool) {
 	for n, as := range intakesAfter(l.plan, last) {
 		changed = l.plan.NameIntake(n, as) || changed

@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Marks holds the connectors.Marks of one split, or changes to them, where nil is a delete. Each has
-// its own record, so an epoch writes only those that have changed.
+// Marks holds the connectors.Marks of one split: keyed entries that a source commits with the split's position. It can
+// also hold changes to the marks, where nil is a delete. Each mark has its own record, so an epoch writes only the marks
+// that have changed.
 type Marks = map[string][]byte
 
 // splitMarks holds the marks of each split.
@@ -44,7 +45,7 @@ func (c *Epoch) MarksOf(source *dsl.Node, split string) Marks {
 // MarksOf is Epoch.MarksOf, by the stable name of the source.
 func (l *Recorded) MarksOf(split SplitKey) Marks { return maps.Clone(l.marks[split]) }
 
-// AddMarks records the marks that a split has changed, which it keeps.
+// AddMarks records the marks that a split has changed. It retains the map changed.
 func (o *Outcome) AddMarks(source *dsl.Node, split string, changed Marks) error {
 	if len(changed) == 0 {
 		return nil

@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Origin is where a pipeline has begun to read a partition. Nothing in the log shows that later, and a
-// rewind must neither read earlier records nor miss them.
+// Origin is where a pipeline has begun to read a partition. Nothing in the log shows that later, and a rewind must begin
+// at exactly the same record.
 type Origin struct {
 	First int64 `json:"first"`
 	// Snapshot is the end of the records that were a table's snapshot; see plan.HasSnapshot.
 	Snapshot *int64 `json:"snapshot,omitempty"`
 }
 
-// Begin makes the next epoch record the origin of a split that has no position. It returns the position at
-// which to open the split, or nil if the source finds the same.
+// Begin makes the next epoch record the origin of a split that has no position. It returns the position at which to open
+// the split, or nil if the source will find the same position by itself.
 func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connectors.Source, split connectors.Split) (from []byte, err error) {
 	beginner, tells := source.(connector.Beginner)
 	tp, isTopic := last.topicSplits[SplitKey{n.Name, split.ID}]
@@ -50,7 +50,8 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 	return from, nil
 }
 
-// Origin returns that of a partition, if any of its topic has one.
+// Origin returns the origin of a partition. It counts as recorded if any partition of the same topic has a recorded
+// origin.
 func (c *Epoch) Origin(tp client.TopicPartition) (origin Origin, recorded bool) {
 	if origin, recorded = c.origins[tp.String()]; recorded {
 		return origin, true

@@ -8,7 +8,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 )
 
-// Only a pipeline with dead letters records what it has read again; see redrive.Rereads.
+// To redrive a dead letter, a pipeline must know whether a rewind or a rebuild has already read its record again. Only a
+// pipeline with dead letters records that; see redrive.Rereads.
 
 // MovedBack makes the next epoch record that a partition is read again from an offset.
 func (c *Epoch) MovedBack(split string, offset int64) {
@@ -26,7 +27,7 @@ func (c *Epoch) recordRebuild(n *dsl.Node) {
 
 const missesKind = "missed"
 
-// NoteMisses writes what an operator lacks after the rebuild that the same epoch records.
+// NoteMisses writes which rows an operator lacks after a rebuild. The same epoch must record that rebuild.
 func (c *Epoch) NoteMisses(w Writer, n *dsl.Node, m redrive.Misses) error {
 	if !c.plan.HasDeadLetters() {
 		return nil

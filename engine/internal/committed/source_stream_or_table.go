@@ -4,7 +4,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// Reading is how a pipeline takes the records of a topic. Commands need it without having the pipeline's file.
+// Reading is whether a pipeline reads a topic as a stream or as a table. Epochs record it, because commands need it
+// without having the pipeline file.
 type Reading string
 
 // The readings.

@@ -15,28 +15,28 @@ const maxIndexEntries = 256
 // unknownTime is the bound of rows whose event times are unknown.
 const unknownTime = columnar.MaxTime
 
-// indexGrids are the distances in minutes to which an index is thinned. Each divides the next, so that what a
-// coarser grid needs has been kept by the finer ones.
+// indexGrids are the distances in minutes to which an index is thinned. Each distance divides the next, so that what a
+// coarser grid needs has been kept by the finer grids.
 var indexGrids = []int64{1, 5, 15, 60, 6 * 60, day, 4 * day, 16 * day, 64 * day, 256 * day, 4096 * day, 1 << 20 * day}
 
 const day = 24 * 60
 
-// indexEntry says that no row before an offset has a higher event time.
+// indexEntry means that no row before Offset has an event time above Highest.
 type indexEntry struct {
 	Offset  int64 `json:"offset"`
 	Highest int64 `json:"highest"`
 }
 
-// timeIndex bounds the event times of the rows that a pipeline has read from a partition, also once they
-// are deleted. The watermark would not do: it is only known for the present, and it advances without rows.
+// timeIndex bounds the event times of the rows that a pipeline has read from a partition, even after the log has deleted
+// these rows. The watermark would not do: it is only known for the present, and it advances without rows.
 //
-// It has an entry at each offset where the highest event time has entered another minute. So it is exact
+// The index has an entry at each offset where the highest event time has entered another minute. So it is exact
 // at the border of any window of whole minutes, until it is thinned.
 //
 // Invariants:
 //
 //  1. Offsets and times never fall from one entry to the next, nor to the end.
-//  2. The entries are never changed in place, since an epoch that aborts returns to the former ones.
+//  2. The entries are never changed in place, since an epoch that aborts returns to the former entries.
 type timeIndex struct {
 	entries []indexEntry
 	end     indexEntry // at the partition's position
@@ -84,14 +84,15 @@ func (x timeIndex) movedTo(offset int64) timeIndex {
 	return x
 }
 
-// extended returns the index after an epoch has read rows. The caller must move it to their end.
+// extended returns the index after an epoch has read rows. The caller must then call movedTo with the offset after these
+// rows.
 func (x timeIndex) extended(read *eventtime.IndexUpdate, zone *time.Location) timeIndex {
 	if len(read.Rows) > 0 {
 		x.entries = slices.Clone(x.entries)
 	}
 	for _, r := range read.Rows {
 		before := max(x.end.Highest, r.Before)
-		if r.Offset < x.end.Offset { // a redriven row, or a record's second
+		if r.Offset < x.end.Offset { // a redriven row, or a further row of the same record
 			for i := x.firstAt(r.Offset + 1); i < len(x.entries); i++ {
 				x.entries[i].Highest = max(x.entries[i].Highest, r.Time)
 			}
@@ -107,8 +108,9 @@ func (x timeIndex) extended(read *eventtime.IndexUpdate, zone *time.Location) ti
 	return x
 }
 
-// thinned returns the entries at which time crosses a line of a grid. The grid of each is the finest that reaches
-// back to it with so many cells. It follows the zone, so that the borders of days last longest.
+// thinned returns the entries at which the event time crosses a line of a grid. Each entry gets the finest of the
+// indexGrids that reaches back to it from the index's end within the given number of cells. The grids follow the time
+// zone, so that the borders of days are kept longest.
 func (x timeIndex) thinned(cells int64, zone *time.Location) (kept []indexEntry) {
 	minute := func(t int64) int64 {
 		_, seconds := eventtime.Time(t).In(zone).Zone()

@@ -15,15 +15,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The entries of a partition's timeIndex change once a minute, and are a side record. Its end changes with every row,
-// and is in the epoch's record. An earlier release leaves the first alone and drops the second, so rows that it
-// has read are bounded by its watermark.
+// This file stores the timeIndex of each partition. The entries of an index change once a minute, and are stored as a
+// side record. The end of an index changes with every row, and is stored in Record.Highest. An earlier release keeps the
+// side record but drops Record.Highest, so the rows that it has read are bounded by its watermark instead.
 
 // indexRecord is the side record of a timeIndex.
 type indexRecord struct {
 	TopicID   string `json:"topic_id,omitempty"`
 	EventTime string `json:"event_time"` // see eventTimeHash
-	// Deltas has the offset and the time of each entry, less those of the entry before it.
+	// Deltas has the offset and the time of each entry, as differences from the previous entry.
 	Deltas [][2]int64 `json:"deltas,omitempty"`
 }
 
@@ -66,7 +66,7 @@ func (c *Epoch) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
 	var r indexRecord
 	recorded := c.sideRecord(indexKey(tp), &r) && (r.TopicID == "" || cmp.Or(c.topicID(tp.Topic), r.TopicID) == r.TopicID)
 	at, read := c.loaded.Position(tp)
-	if !read { // unless the group's offset is from an earlier time at this topic
+	if !read { // the group's offset counts, unless it is left from an earlier time when the pipeline read this topic
 		at = c.Position(source, tp.String())
 		read = at.Position != nil && (recorded || at.Watermark != columnar.MinTime)
 	}
@@ -90,14 +90,14 @@ func (c *Epoch) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
 	if edited {
 		bound = unknownTime
 	}
-	if bound == unknownTime && x.end.Highest != unknownTime { // an entry, so that no later watermark passes for their bound
+	if bound == unknownTime && x.end.Highest != unknownTime { // add an entry, so that no later watermark is taken as the bound of these rows
 		x.entries = append(x.entries, indexEntry{offset, bound})
 	}
 	x.end = indexEntry{offset, max(x.end.Highest, bound)}
 	return x
 }
 
-// index decodes the record. end is that of the epoch's record, or the zero value.
+// index decodes the record. end is the partition's entry in Record.Highest, or the zero value.
 func (r *indexRecord) index(end indexEntry) timeIndex {
 	x := emptyIndex()
 	var last indexEntry
@@ -111,7 +111,8 @@ func (r *indexRecord) index(end indexEntry) timeIndex {
 	return x
 }
 
-// impliedBy returns the bound of a split's rows that follows from its committed watermark and hold.
+// impliedBy returns the upper bound of a split's event times that follows from its committed watermark and its
+// sinkwatermark.Hold.
 func (c *Epoch) impliedBy(source *dsl.Node, at SplitState) int64 {
 	return max(c.impliedByWatermark(source, at.Watermark), at.Hold.Highest())
 }
@@ -122,7 +123,7 @@ func (c *Epoch) impliedByWatermark(source *dsl.Node, watermark int64) int64 {
 		return unknownTime
 	case !c.plan.Tables[source]:
 		return eventtime.Add(watermark, source.EventTime.OutOfOrder.Microseconds())
-	case watermark < operators.SinceEver: // within its snapshot
+	case watermark < operators.SinceEver: // the table is still reading its snapshot
 		return watermark + operators.Ever
 	}
 	return watermark
@@ -166,14 +167,15 @@ func describeTimeColumn(w io.Writer, source *dsl.Node, i int) {
 	}
 }
 
-// AddIndexUpdate notes the event times of the rows that the epoch has read from a split. It accepts nil.
+// AddIndexUpdate stores the event times of the rows that the epoch has read from a split, for AddEpoch to add to the
+// index. It does nothing if read is nil.
 func (o *Outcome) AddIndexUpdate(source *dsl.Node, split string, read *eventtime.IndexUpdate) {
 	if read != nil {
 		o.indexUpdates[SplitKey{source.Name, split}] = read
 	}
 }
 
-// addIndexes brings the index of each partition to its position, and returns their ends.
+// addIndexes extends the index of each partition to the partition's new position, and returns the ends of the indexes.
 func (o *Outcome) addIndexes() map[string]indexEntry {
 	c, ends := o.last, map[string]indexEntry{}
 	o.indexes = make(map[client.TopicPartition]timeIndex, len(c.indexes))
@@ -220,8 +222,9 @@ func (c *Epoch) indexRecord(source *dsl.Node, tp client.TopicPartition, x timeIn
 	return r
 }
 
-// Reindex makes the next epoch record a backfill's index of a partition whose event times are unknown. The backfill
-// must have read all of its rows again. Otherwise an edit of the event time would leave them unknown for good.
+// Reindex makes the next epoch record the index that a backfill has built for a partition, if the partition's own index
+// has unknown event times. The backfill must have read all of the partition's rows again. Without this, an edit of
+// event_time would leave the times unknown for good.
 func (c *Epoch) Reindex(source *dsl.Node, tp client.TopicPartition, backfill *Epoch) {
 	x, read := backfill.indexes[tp]
 	if !read || !c.plan.Indexed(source) || c.indexOf(source, tp).end != (indexEntry{x.end.Offset, unknownTime}) {

@@ -8,12 +8,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A watermark does not determine which results were emitted: a new file lowers it, and a new pipeline version
-// changes the windows or their lateness. So epochs record the earliest event time that each operator still accepts.
-// It never falls, unless the state is replaced. For an operator that dates a table's changes, it is their latest time.
-// For one that forgets the final windows of its tables it is MinTime, and only says that the state may lack some.
+// A watermark does not determine which results were emitted: a new input file lowers it, and a new pipeline version
+// changes the windows or their lateness. So epochs record in Record.Emitted the earliest event time that each operator
+// still accepts. That time never falls, unless the state is replaced.
+//
+// Some operators record another time. An operator that dates a table's changes records the latest time of these changes.
+// An operator that forgets the final windows of its tables records MinTime, which only means that its state may lack some
+// windows.
 
-// emittedUntil returns that time for a watermark. was is its result for an earlier watermark.
+// emittedUntil returns the earliest event time whose first window is still open at a watermark. was is the result for an
+// earlier watermark, or MinTime.
 func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
 	open := func(at int64) bool { return eventtime.Add(t.FirstEnd(at), t.Lateness) > watermark }
 	if was != columnar.MinTime && open(was) {
@@ -50,8 +54,9 @@ func HoldBack(t *operators.Timing, written int64) int64 {
 	return eventtime.Sub(eventtime.Add(t.FirstEnd(written), t.Lateness), 1)
 }
 
-// EmittedBy returns the earliest event time that a keyed operator still accepts, if it is known. For one whose keys
-// expire, and which accepts any, it is the watermark. For one that reads the clock it is its time.
+// EmittedBy returns the earliest event time that a keyed operator still accepts, if that is known. An operator whose keys
+// expire accepts any event time, and for it EmittedBy returns the watermark. For an operator that reads the clock, it
+// returns the clock's time.
 func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
 	if plan.Forgets(n) {
 		return c.EmittedByWindows(n)
@@ -60,7 +65,7 @@ func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
 	return at, known
 }
 
-// EmittedByWindows is EmittedBy for the slowest aggregate before an operator with dsl.ByWindow.
+// EmittedByWindows returns EmittedBy of the slowest windowed aggregate upstream of an operator with dsl.ByWindow.
 func (c *Epoch) EmittedByWindows(n *dsl.Node) (at int64, known bool) {
 	least, highest := columnar.MaxTime, columnar.MinTime
 	for _, w := range n.ByWindow.Windows {
@@ -85,7 +90,7 @@ func (c *Epoch) HasForgotten(n *dsl.Node) bool {
 	return known && at == columnar.MinTime && n.Op.Timing == nil && plan.ReadsOnlyTables(n)
 }
 
-// recordForgottenWindows sets HasForgotten for state that a backfill has computed.
+// recordForgottenWindows sets what HasForgotten reports for an operator whose state a backfill has just computed.
 func (c *Epoch) recordForgottenWindows(n *dsl.Node) {
 	as := c.StableName(n)
 	if plan.Forgets(n) {
@@ -95,8 +100,8 @@ func (c *Epoch) recordForgottenWindows(n *dsl.Node) {
 	}
 }
 
-// emittedAfter returns what c.emitted becomes if an epoch commits. The rows of one that aborts are read again,
-// and must not be late then.
+// emittedAfter returns what c.emitted becomes if an epoch with these watermarks commits. It leaves c.emitted unchanged:
+// if the epoch aborts, its rows are read again and must not be late.
 func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 	emitted := merged(c.emitted, nil)
 	for n, watermark := range watermarks {
@@ -120,8 +125,8 @@ func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 	return emitted
 }
 
-// HasEnded reports whether an operator has emitted all of its results for good, whatever EmittedBy says. That
-// happens behind files that have ended in a pipeline whose other input does not.
+// HasEnded reports whether an operator has emitted all of its results for good, whatever EmittedBy returns. That happens
+// downstream of files that have been read to their end, in a pipeline whose other input is unbounded.
 func (c *Epoch) HasEnded(n *dsl.Node) bool { return c.ended[c.StableName(n)] }
 
 // endedAfter returns what c.ended becomes if an epoch commits.
@@ -137,8 +142,9 @@ func (c *Epoch) endedAfter(watermarks map[*dsl.Node]int64) map[string]bool {
 	return ended
 }
 
-// Backfilled makes the next epoch record how far a backfill has brought an operator whose state it has computed. If
-// that is not as far as the old state was, the rest is open again, and must accept the rows that are held upstream.
+// Backfilled makes the next epoch record the watermark up to which a backfill has computed an operator's state. If the
+// old state had come further, the windows in between are open again, and must accept the rows that upstream operators
+// still hold.
 func (c *Epoch) Backfilled(n *dsl.Node, watermark int64) {
 	t, as := n.Op.Timing, c.StableName(n)
 	was, known := c.emitted[as]

@@ -10,11 +10,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// An operator can take over state whose windows lie on another grid; see operators.Timing.FormerLayout.
-// All tasks and senders must change grids at the same event time, in every later run too. So the first
-// epoch records how far the former state reaches, and the later ones repeat that.
+// An operator can take over state whose windows have other boundaries, which is called another grid; see
+// operators.Timing.FormerLayout. All tasks, and all that send them rows, must change grids at the same event time, also
+// in every later run. So the first epoch records the latest event time in the former state, and later epochs repeat that
+// time.
 
-// loadFormerGrids tells the operators how far their former state reaches.
+// loadFormerGrids passes to each operator the latest event time in its former state.
 func (c *Epoch) loadFormerGrids(log *Recorded) {
 	c.formerGrids = map[string]int64{}
 	for _, f := range c.plan.Stages {
@@ -36,13 +37,14 @@ func (c *Epoch) HasFormerGrid(n *dsl.Node) bool {
 	return has
 }
 
-// DropFormerGrid puts all windows of such an operator on its present grid. The next epoch must replace its state.
+// DropFormerGrid puts all windows of an operator with a former grid on its present grid. The next epoch must replace the
+// operator's state.
 func (c *Epoch) DropFormerGrid(n *dsl.Node) {
 	delete(c.formerGrids, c.StableName(n))
 	n.Op.Timing.KeepFormer(columnar.MinTime)
 }
 
-// formerReach returns the latest event time that an operator has taken under its former layout, or MinTime.
+// formerReach returns the latest event time that an operator has processed under its former state layout, or MinTime.
 func (c *Epoch) formerReach(n *dsl.Node, last *Record) int64 {
 	as := c.StableName(n)
 	had := func(layout string) bool {
@@ -56,7 +58,7 @@ func (c *Epoch) formerReach(n *dsl.Node, last *Record) int64 {
 	if latest, recorded := last.FormerGrids[as]; recorded && had(n.Op.StateLayout) {
 		return latest
 	}
-	// The first two releases recorded no layouts, and had only the former one.
+	// The first two releases recorded no state layouts, and had only the former layout.
 	if had(n.Op.Timing.FormerLayout) || last.Layouts == nil && (last.Names == nil || last.Names.Owners(dsl.Operator)[as] != "") {
 		return c.latestEventTime(n, last)
 	}

@@ -9,15 +9,16 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// A call that was added to an aggregate over a gap has a column that allows null, which the file does not show. So a side
-// record lists those calls, and every later run plans the file with them; see dsl.Graph.WithLateCalls.
+// A late call is an aggregate function that was added to a running aggregate while a replay could not supply all earlier
+// rows. Its column allows null, which the pipeline file does not show. So a side record lists the late calls, and every
+// later run plans the file with them; see dsl.Graph.WithLateCalls.
 
 const latePrefix = "late/"
 
-// lateCall is the record of one, by operator.Call.ID.
+// lateCall is the record of one late call. The side record maps operator.Call.ID to it.
 type lateCall struct {
 	Rule    operator.LateRule `json:"rule"`
-	Entries []string          `json:"entries,omitempty"` // the columns that its loss names
+	Entries []string          `json:"entries,omitempty"` // the columns that the call's StateLoss names
 }
 
 func (c *Epoch) lateCalls(n *dsl.Node) (calls map[string]lateCall) {
@@ -25,7 +26,7 @@ func (c *Epoch) lateCalls(n *dsl.Node) (calls map[string]lateCall) {
 	return calls
 }
 
-// LateCalls returns the recorded rules of an operator's late calls. The file may no longer have them.
+// LateCalls returns the recorded rules of an operator's late calls. The pipeline file may no longer have these calls.
 func (c *Epoch) LateCalls(n *dsl.Node) operator.LateCalls {
 	late := operator.LateCalls{}
 	for id, call := range c.lateCalls(n) {
@@ -34,8 +35,8 @@ func (c *Epoch) LateCalls(n *dsl.Node) operator.LateCalls {
 	return late
 }
 
-// SetCalls makes the next epoch record which of an operator's calls are late. Their losses follow them to other
-// columns, and end with them.
+// SetCalls makes the next epoch record which of an operator's calls are late. The StateLoss of a late call moves with the
+// call to other columns, and ends when the call is removed.
 func (c *Epoch) SetCalls(n *dsl.Node, calls []operator.Call) {
 	was, now := c.lateCalls(n), map[string]lateCall{}
 	for _, call := range calls {
@@ -60,7 +61,7 @@ func (c *Epoch) SetCalls(n *dsl.Node, calls []operator.Call) {
 	c.SetLosses(n, losses)
 }
 
-// remapColumns gives a loss the present columns of its calls. It reports whether any is left.
+// remapColumns sets a loss's Columns to the columns that its late calls have now. It reports whether any column is left.
 func (l *StateLoss) remapColumns(was, now map[string]lateCall) bool {
 	var columns []string
 	for id, call := range was {
@@ -79,15 +80,15 @@ func (c *Epoch) LayoutChanged(n *dsl.Node) bool {
 	return c.loaded.Epoch > 0 && c.loaded.Layouts[c.StableName(n)] != layoutHash(n.Op.StateVersion, n.Op.StateLayout)
 }
 
-// Converted makes the next epoch record that an aggregate's state has the calls of the present file.
+// Converted makes the next epoch record that an aggregate's state has the calls of the present pipeline file.
 func (c *Epoch) Converted(n *dsl.Node) {
 	if as := c.StableName(n); c.Fingerprints.Expressions[as] != "" {
 		c.Fingerprints.Expressions[as] = OwnExpressions(c.plan, n)
 	}
 }
 
-// RearrangesColumns reports whether columns of a table were removed or renamed since the last epoch, and none is new.
-// That includes another order or spelling, if nothing else has changed on the way to a sink.
+// RearrangesColumns reports whether columns of a table were removed or renamed since the last epoch, and no column is
+// new. Another order or spelling of the columns also counts, if nothing else has changed on the path to the sink.
 func (c *Epoch) RearrangesColumns(table, sink *dsl.Node) bool {
 	if c.loaded.Fingerprints == nil {
 		return false

@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// provenance is what a node's state or target was computed from, and what it lacks. Neither the file nor the state
-// shows that, and it must outlast any number of edits. It is a side record, which only a single shard changes.
+// provenance is what a node's state or target was computed from, and what it lacks. Neither the pipeline file nor the
+// state shows that, and it must outlast any number of edits. It is stored as a side record, which changes only while the
+// pipeline is not distributed.
 type provenance struct {
 	Inputs []Input      `json:"inputs,omitempty"` // see state_provenance_inputs.go
 	Losses []StateLoss  `json:"losses,omitempty"` // see state_provenance_losses.go
@@ -35,7 +36,8 @@ func hasProvenance(n *dsl.Node) bool {
 	return plan.Keyed(n) && !n.Op.Regroups || n.Kind == dsl.Sink && (n.Sink.Topic+n.Sink.TopicPrefix != "" || n.Table != nil)
 }
 
-// loadProvenance compares the recorded inputs with those in the file, and forgets the nodes that are gone.
+// loadProvenance compares the recorded inputs of each node with its inputs in the pipeline file. It deletes the
+// provenance of the nodes that are gone.
 func (c *Epoch) loadProvenance(log *Recorded) {
 	c.provenances, c.published = nil, nil
 	used := map[string]bool{}
@@ -47,7 +49,7 @@ func (c *Epoch) loadProvenance(log *Recorded) {
 		was := log.Epoch.Names[n.Kind.String()][n.Name].As
 		dropped := n.Kind == dsl.Operator && slices.Contains(c.Dropped, was)
 		key := c.provenanceKey(n)
-		if dropped { // the sinks still have its results
+		if dropped { // the sinks still have the results of the dropped state
 			key = provenancePrefix + was
 		}
 		switch {
@@ -76,7 +78,7 @@ func hadNode(log *Recorded, n *dsl.Node, as string) bool {
 	return log.Epoch.Epoch > 0 && (log.Epoch.Names == nil || log.Epoch.Names.Owners(n.Kind)[as] != "")
 }
 
-// provenanceOf returns a copy.
+// provenanceOf returns a copy of a node's provenance.
 func (c *Epoch) provenanceOf(n *dsl.Node) provenance {
 	p := c.provenances[nodeID{n.Kind, n.Name}]
 	p.Inputs, p.Losses = slices.Clone(p.Inputs), slices.Clone(p.Losses)
@@ -93,7 +95,8 @@ func (c *Epoch) setProvenance(n *dsl.Node, p provenance) {
 	}
 }
 
-// Spared returns the final windows of an operator that nothing may emit again or delete, if there are any.
+// Spared returns the spared windows of an operator, if it has any. These are final windows whose input is gone, so
+// nothing may emit them again or delete them.
 func (c *Epoch) Spared(n *dsl.Node) (s plan.Spared, has bool) {
 	if recorded := c.provenances[nodeID{n.Kind, n.Name}].Spared; recorded != nil && (plan.Windowed(n) || n.ByWindow != nil) {
 		return *recorded, true

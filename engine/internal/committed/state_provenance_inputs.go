@@ -19,10 +19,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// State keeps the rows of a source that was pointed elsewhere, removed or detached, but a replay reads only what
-// the file names. So each operator has a list of its inputs, and the entry of a former one stays.
+// State keeps the rows of a source that was pointed elsewhere, removed or detached. But a replay reads only the sources
+// that the pipeline file names now. So each operator and sink with a provenance has a list of its inputs, and a former
+// input stays on that list.
 
-// AnyInput is the Index of a former Input of which it is unknown where its rows went.
+// AnyInput is the Index of a former Input if it is unknown which of the node's inputs got its rows.
 const AnyInput = -1
 
 // maxFiles keeps Input.Files far below the size of a record.
@@ -36,21 +37,22 @@ type Input struct {
 	Index  int    `json:"index"`            // among the node's inputs
 	Source string `json:"source,omitempty"` // stable name
 	Verb   string `json:"verb,omitempty"`
-	// A topic is the same input under any source's name. The position of another source lists what it has read.
+	// A topic is the same input under any source's name. A source without a topic is identified by Source and Verb, and
+	// its position lists what it has read.
 	Topic   string `json:"topic,omitempty"`
 	TopicID string `json:"topic_id,omitempty"`
 	// OutOfOrder is nil if the rows have no event time.
 	OutOfOrder *int64 `json:"out_of_order,omitempty"`
 
 	Former bool `json:"former,omitzero"`
-	// LastEpoch is the last one that can have read a former input; 0 if an earlier release has dropped the input.
+	// LastEpoch is the last epoch that can have read a former input; 0 if an earlier release has dropped the input.
 	LastEpoch uint64 `json:"last_epoch,omitzero"`
 	// End is the highest event time in the rows of a former input; nil if that is unknown.
 	End *int64 `json:"end,omitempty"`
-	// GivenUp is set if the state was replaced since, without those rows. The entry still protects final windows, and
-	// keeps the loss from ending.
+	// GivenUp is set if the state has since been replaced without this input's rows. The entry still protects final
+	// windows, and keeps the node's StateLoss from ending.
 	GivenUp bool `json:"given_up,omitzero"`
-	// Files holds the last positions of the splits that a rewind has gone without, unless they are too many.
+	// Files holds the last positions of the splits that were missing at a rewind, unless there are more than maxFiles.
 	Files map[string][]byte `json:"files,omitempty"`
 }
 
@@ -61,12 +63,13 @@ func (in Input) is(other Input) bool {
 	return in.Topic == other.Topic && (in.TopicID == "" || other.TopicID == "" || in.TopicID == other.TopicID)
 }
 
-// FormerInputs returns the inputs that have fed a node, and that the file no longer connects to it.
+// FormerInputs returns the inputs that have fed a node, and that the pipeline file no longer connects to it.
 func (c *Epoch) FormerInputs(n *dsl.Node) []Input {
 	return slices.DeleteFunc(c.provenanceOf(n).Inputs, func(in Input) bool { return !in.Former })
 }
 
-// GiveUpInputs makes the next epoch record that a node no longer has the rows of the former inputs that gone accepts.
+// GiveUpInputs makes the next epoch record that a node no longer has the rows of each former input for which gone returns
+// true.
 func (c *Epoch) GiveUpInputs(n *dsl.Node, gone func(Input) bool) {
 	p := c.provenanceOf(n)
 	for i, in := range p.Inputs {
@@ -75,8 +78,8 @@ func (c *Epoch) GiveUpInputs(n *dsl.Node, gone func(Input) bool) {
 	c.setProvenance(n, p)
 }
 
-// GiveUpRows makes the next epoch record that the nodes behind a source do without some of its rows, which its
-// position no longer shows. end is the highest event time among those, and files holds the positions of their splits.
+// GiveUpRows makes the next epoch record that the nodes downstream of a source lack some of its rows, which the source's
+// position no longer shows. end is the highest event time in these rows, and files holds the positions of their splits.
 func (c *Epoch) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte) {
 	if len(files) > maxFiles {
 		files = nil
@@ -92,7 +95,8 @@ func (c *Epoch) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte)
 	}
 }
 
-// withGivenUp appends an entry of GiveUpRows. Beyond maxGivenUp it joins the two oldest, whose rows can then not be regained.
+// withGivenUp appends an entry of GiveUpRows. Beyond maxGivenUp it merges the two oldest entries, whose rows RegainRows
+// can then no longer restore.
 func withGivenUp(inputs []Input, added Input) []Input {
 	var alike []int
 	for i, in := range inputs {
@@ -111,7 +115,8 @@ func withGivenUp(inputs []Input, added Input) []Input {
 	return append(inputs, added)
 }
 
-// givenUpBefore returns the entries of GiveUpRows that a new node takes from the others, since a replay lacks those rows for it too.
+// givenUpBefore returns the entries of GiveUpRows that a new node copies from the existing nodes, since a replay lacks
+// the same rows for the new node.
 func (c *Epoch) givenUpBefore(log *Recorded, n *dsl.Node) (all []Input) {
 	var recorded []Input
 	for _, key := range slices.Sorted(maps.Keys(log.side)) {
@@ -146,7 +151,7 @@ func (c *Epoch) RegainRows(source *dsl.Node, areBack func(files map[string][]byt
 	}
 }
 
-// presentInputs returns the inputs that the file gives a node, followed by the former ones that have had rows.
+// presentInputs returns the inputs that the pipeline file gives a node, followed by the former inputs that have had rows.
 func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []Input {
 	var present, former []Input
 	for i := range n.Inputs {
@@ -171,16 +176,16 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 	return append(present, former...)
 }
 
-// hasSnapshot reports whether an input has become a table that a snapshot replaces, as when snapshot: false is removed.
-// sourcesAt leaves it out, but a replay lacks none of its rows.
+// hasSnapshot reports whether an input has become a table that a snapshot replaces, as when `snapshot: false` is removed.
+// sourcesAt leaves such an input out, but it is no former input, since a replay lacks none of its rows.
 func (c *Epoch) hasSnapshot(log *Recorded, in Input) bool {
 	return !in.Former && slices.ContainsFunc(c.plan.Graph.Nodes, func(n *dsl.Node) bool {
 		return n.Kind == dsl.Source && n.Source.ReplaysAhead && in.is(c.inputOf(log, n, in.Index))
 	})
 }
 
-// sourcesAt returns the sources whose rows reach an input of a node. It leaves out those behind a stored table,
-// since a backfill takes that from its state.
+// sourcesAt returns the sources whose rows reach an input of a node. It leaves out the sources upstream of a stored
+// table, since a backfill reads that table from its state.
 func (c *Epoch) sourcesAt(n *dsl.Node, input int) []*dsl.Node {
 	reached := map[*dsl.Node]bool{}
 	follow := func(edges []dsl.Edge) {
@@ -210,7 +215,8 @@ func (c *Epoch) inputOf(log *Recorded, source *dsl.Node, index int) Input {
 	return in
 }
 
-// unrecordedInputs returns what a release that recorded no inputs has read, and no source in the file continues.
+// unrecordedInputs returns the topics and sources that were read by a release which recorded no inputs, and that no
+// source in the pipeline file continues.
 func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
 	topics, sources := map[string]bool{}, map[string]bool{}
 	for tp := range log.groupOffsets {
@@ -219,7 +225,7 @@ func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
 	for key, at := range log.Splits {
 		sources[key.Source] = sources[key.Source] || at.Position != nil
 	}
-	outOfOrder := int64(0) // that of a former source is unknown
+	outOfOrder := int64(0) // a former source's out_of_order is unknown, so assume the largest in the pipeline
 	for _, f := range c.plan.Sources {
 		topics[c.plan.SourceTopic(f.Head)], sources[c.StableName(f.Head)] = false, false
 		outOfOrder = max(outOfOrder, cmp.Or(f.Head.EventTime, &dsl.EventTime{}).OutOfOrder.Microseconds())
@@ -258,7 +264,8 @@ func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
 	return end
 }
 
-// highestOf is HighestRead by the committed watermarks. It also reports whether any row was read.
+// highestOf is like Epoch.HighestRead, but derives the bound from the committed watermarks. It also reports whether any
+// row was read.
 func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 	if l.beforeAdoption != nil && l.Recreated(in) {
 		l = &Recorded{Epoch: *l.beforeAdoption}
@@ -285,7 +292,7 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 		end = max(end, HighestAt(watermark, in.OutOfOrder))
 	}
 	for tp, at := range l.groupOffsets {
-		if tp.Topic == in.Topic { // its rows can be ahead of its watermark
+		if tp.Topic == in.Topic { // a split that waits for an upstream pipeline can have rows ahead of its watermark
 			end = max(end, sinkwatermark.HoldIn(at.Metadata).Highest())
 		}
 	}
@@ -307,7 +314,7 @@ func knownTime(t int64) *int64 {
 	return &t
 }
 
-// sourceTopicIDs returns the hex IDs of those topics that have one.
+// sourceTopicIDs returns the hex ID of each topic that has an ID, by name.
 func sourceTopicIDs(topics map[string]*client.Topic) map[string]string {
 	ids := map[string]string{}
 	for name, t := range topics {

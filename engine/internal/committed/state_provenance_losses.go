@@ -15,16 +15,17 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// StateLoss says that the state of an operator, or the target of a table's sink, lacks rows.
+// StateLoss records that the state of an operator, or the target of a table's sink, lacks rows.
 //
-// Everything downstream inherits it, since a sum of partial values would look right. An operator that follows tables
-// does so only while they have it. Any other keeps what it has taken, so it records a copy.
+// Every node downstream inherits the loss, since a sum of partial values would look right. An operator that reads only
+// tables has the loss only while these tables have it. Any other operator keeps the rows that it has received, so it
+// records a copy of the loss.
 type StateLoss struct {
 	outputs.Loss
 	At time.Time `json:"at"`
-	// Accepted is set if it came from --accept-gap.
+	// Accepted is set if the loss came from --accept-gap.
 	Accepted bool `json:"accepted,omitzero"`
-	// Inherited is set on a copy.
+	// Inherited is set on the copy of an upstream node's loss.
 	Inherited bool `json:"inherited,omitzero"`
 	// Final is set if only final results lack the rows, and the state has them.
 	Final bool `json:"final,omitzero"`
@@ -55,7 +56,7 @@ func (l StateLoss) is(other StateLoss) bool {
 	return l.Operator == other.Operator && l.Cause == other.Cause && slices.Equal(l.Columns, other.Columns) && l.At.Equal(other.At)
 }
 
-// Losses returns those that are recorded for a node.
+// Losses returns the losses that are recorded for a node.
 func (c *Epoch) Losses(n *dsl.Node) []StateLoss { return c.provenanceOf(n).Losses }
 
 // SetLosses makes the next epoch record the losses of a node.
@@ -79,13 +80,15 @@ func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
 	return c.lossAsRecordedBy(n, l)
 }
 
-// unreadPrefix begins the keys of the side records SOURCE/SHARD, by which a shard says that it has skipped records.
+// unreadPrefix begins the keys of the side records SOURCE/SHARD, in which a shard records that it has skipped deleted
+// records of a source.
 const unreadPrefix = "unread//"
 
-// LoseUnread makes the next epoch record the loss of the unread records that a run continues without. It replaces an
-// earlier one of the same source. Their event times are unknown, but they were written before now.
+// LoseUnread makes the next epoch record that the run continues without records that were deleted before it read them.
+// The new loss replaces an earlier such loss of the same source. The records' event times are unknown, but they were
+// written before now.
 //
-// A shard among others leaves that to the take-over after the next cut.
+// A shard of a distributed pipeline only writes a side record. The take-over after the next cut turns that into the loss.
 func (c *Epoch) LoseUnread(s *RecoveryScan) {
 	c.acceptHoles(&s.Resume)
 	if c.Layout.Distributed() {
@@ -111,7 +114,7 @@ func (c *Epoch) LoseUnread(s *RecoveryScan) {
 				continue
 			}
 			c.SetLosses(n, slices.DeleteFunc(c.Losses(n), func(was StateLoss) bool { return was.Unread && was.Operator == source.Name }))
-			if !slices.ContainsFunc(c.allLosses()[n], l.is) { // or it inherits it
+			if !slices.ContainsFunc(c.allLosses()[n], l.is) { // otherwise n already inherits the loss
 				c.AddLoss(n, l)
 			}
 		}
@@ -121,7 +124,8 @@ func (c *Epoch) LoseUnread(s *RecoveryScan) {
 	}
 }
 
-// renameLosses gives the losses that a node has recorded the present names of their components.
+// renameLosses updates the node names in a node's recorded losses after nodes have been renamed. was holds the names of
+// the last epoch.
 func (c *Epoch) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
 	for i, l := range losses {
 		kind := dsl.Operator
@@ -136,7 +140,7 @@ func (c *Epoch) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
 	}
 }
 
-// lossAsRecordedBy returns a loss as a node records it.
+// lossAsRecordedBy returns a loss with the StateLoss.Open that applies to the node n.
 func (c *Epoch) lossAsRecordedBy(n *dsl.Node, l StateLoss) StateLoss {
 	l.Open = nil
 	if !plan.Windowed(n) {
@@ -170,8 +174,9 @@ func (c *Epoch) leastWatermark(n *dsl.Node) int64 {
 	return slices.Min(all)
 }
 
-// EndLosses makes the next epoch record that the state of some operators has all its rows again. The loss of a
-// window stays if it has become final meanwhile, unless the sinks get it again. again returns the least start of those windows.
+// EndLosses makes the next epoch record that the state of some operators has all its rows again. A loss stays, marked as
+// Final, if it affects a window that has become final meanwhile and that the sinks do not get again. again returns the
+// earliest start of the windows that an operator emits again.
 func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 	for _, n := range operators {
 		p := c.provenanceOf(n)
@@ -184,7 +189,7 @@ func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 	c.inheritLosses()
 }
 
-// affectsFinalWindow reports whether a final window of an operator has a loss, and begins before a time.
+// affectsFinalWindow reports whether a loss may affect a final window of an operator that begins before the given time.
 func (c *Epoch) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool {
 	at, known := c.EmittedBy(n)
 	switch t := plan.TimingOf(n); {
@@ -192,7 +197,7 @@ func (c *Epoch) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool 
 		return true
 	case before == columnar.MinTime:
 		return false
-	case l.Final || l.Columns != nil || l.Open == nil: // it can concern windows that were final before it
+	case l.Final || l.Columns != nil || l.Open == nil: // the loss can affect windows that were final before it was recorded
 		return true
 	case !known || at == columnar.MinTime:
 		return false
@@ -205,7 +210,8 @@ func (c *Epoch) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool 
 	}
 }
 
-// endPassedLosses ends the losses of filters by the clock, once all the rows that they concern would have left.
+// endPassedLosses ends the losses of the operators that filter by now(), once all the missing rows would have left the
+// filter anyway.
 func (c *Epoch) endPassedLosses() {
 	for _, f := range c.plan.Stages {
 		n := f.Head
@@ -216,7 +222,7 @@ func (c *Epoch) endPassedLosses() {
 		losses := c.Losses(n)
 		count := len(losses)
 		losses = slices.DeleteFunc(losses, func(l StateLoss) bool {
-			own := !l.Inherited || l.Unread // any other would be inherited again
+			own := !l.Inherited || l.Unread // any other loss would be inherited again
 			return own && known && l.Since != nil && *l.Since <= plan.FirstKept(n, n.Op.StateLayout, now)
 		})
 		if len(losses) < count {
@@ -249,8 +255,8 @@ func (c *Epoch) inheritLosses() {
 	}
 }
 
-// notInheritedBy reports whether a node does not inherit a loss. An aggregate gets a column that final windows lack from a
-// replay, and records its own loss for that.
+// notInheritedBy reports whether a node does not inherit a loss of its input. If final windows lack a column, a
+// downstream aggregate gets that column from a replay, and records its own loss for it.
 func (l StateLoss) notInheritedBy(n *dsl.Node) bool {
 	return l.Final && (copiesLosses(n) || l.Columns != nil && operator.CallStateOf(n.Op) != nil)
 }
@@ -259,7 +265,7 @@ func copiesLosses(n *dsl.Node) bool {
 	return plan.Keyed(n) && hasProvenance(n) && !n.Op.Lookup && !plan.ReadsOnlyTables(n)
 }
 
-// allLosses returns the recorded losses of each node, followed by the others that it inherits.
+// allLosses returns, for each node, its recorded losses followed by the further losses that it inherits.
 func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 	all := map[*dsl.Node][]StateLoss{}
 	for _, n := range c.plan.Graph.Nodes {
@@ -273,7 +279,7 @@ func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 					if l.notInheritedBy(n) || slices.ContainsFunc(losses, l.is) {
 						continue
 					}
-					if plan.Keyed(n) && plan.IsTableInput(n, i) && !plan.ReadsOnlyTables(n) { // a row of any time can miss its partner
+					if plan.Keyed(n) && plan.IsTableInput(n, i) && !plan.ReadsOnlyTables(n) { // in a join, a row of any time can miss its partner in the table
 						l.Since = nil
 					}
 					l.Inherited = true
@@ -286,7 +292,7 @@ func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 	return all
 }
 
-// publishedLosses is what queries and the status get of the losses.
+// publishedLosses caches the losses in the forms that queries and the pipeline's status use.
 type publishedLosses struct {
 	sinks outputs.Losses
 	nodes []monitor.Loss

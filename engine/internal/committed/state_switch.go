@@ -11,17 +11,17 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Switch replaces the state of some operators, which may be their only copy and too large for one transaction.
-// So the new state is written beside the old, under other stable names:
+// Switch replaces the state of some operators. The old state may be the only copy of their data, and the new state may be
+// too large for one transaction. So the new state is written beside the old state, under new stable names:
 //
-//  1. The epochs that write it repeat the record of the last one, and list the new names as dropped. After a
-//     crash, any file and any release finds what it would have found before.
-//  2. One epoch records the present file with the new names, and lists the old ones as dropped.
-//  3. Later epochs delete the records of dropped names, and then forget those; see Epoch.Forget.
+//  1. The epochs that write the new state repeat the last epoch's record, and list the new names as dropped. After a
+//     crash, any pipeline file and any release finds what it would have found before.
+//  2. One epoch records the present pipeline file with the new names, and lists the old names as dropped.
+//  3. Later epochs delete the records of dropped names, and then forget these names; see Epoch.Forget.
 //
 // A new name ends with the number of the switch's first epoch. So no record or checkpoint has it yet.
 type Switch struct {
-	// Names holds the new stable names, by the old.
+	// Names maps each old stable name to the new stable name.
 	Names map[string]string
 	// Abandoned lists the names of interrupted switches. The caller should delete their records first and then call
 	// Deleted, so that a series of failures does not fill the changelog.
@@ -30,7 +30,8 @@ type Switch struct {
 	last *Epoch
 }
 
-// BeginSwitch begins a switch, of which a take-over can make only one. If that fails, the epoch must be loaded again.
+// BeginSwitch begins a switch. A take-over can make only one switch, before it commits any other epoch. If the switch
+// fails, the Epoch must be loaded again.
 func (c *Epoch) BeginSwitch(operators []*dsl.Node) (*Switch, error) {
 	if number := c.Number.Load(); number != c.loaded.Epoch {
 		return nil, fmt.Errorf("state cannot be replaced after epoch %d has recorded the present file", number)
@@ -64,7 +65,7 @@ func OriginalName(as string) string {
 	return as
 }
 
-// Deleted takes the abandoned names off the list of the next epoch.
+// Deleted removes the abandoned names from the next epoch's list of dropped names. The caller has deleted their records.
 func (s *Switch) Deleted() {
 	abandoned := func(as string) bool { return slices.Contains(s.Abandoned, as) }
 	s.last.switchRecord.Dropped = slices.DeleteFunc(s.last.switchRecord.Dropped, abandoned)
@@ -79,7 +80,7 @@ func (s *Switch) Finish(w Writer) error {
 		return nil
 	}
 	c.Dropped = slices.Concat(c.Dropped, slices.Sorted(maps.Keys(s.Names)))
-	operators := maps.Clone(c.Names[dsl.Operator.String()]) // a backfill shares the names
+	operators := maps.Clone(c.Names[dsl.Operator.String()]) // a backfill shares the map of names
 	for node, name := range operators {
 		operators[node] = stableName{s.rename(name.As), name.Was}
 	}
@@ -116,7 +117,8 @@ func renamed[V any](s *Switch, entries map[string]V) map[string]V {
 	return moved
 }
 
-// moveFingerprints computes the fingerprints again, since those of readers cover the names of their tables.
+// moveFingerprints computes the fingerprints again, since the fingerprint of a table's reader covers the table's stable
+// name.
 func (s *Switch) moveFingerprints() {
 	c, was := s.last, *s.last.Fingerprints
 	was.Expressions, was.Streams = renamed(s, was.Expressions), renamed(s, was.Streams)
@@ -163,8 +165,8 @@ func (s *Switch) moveRereads(w Writer) error {
 	return nil
 }
 
-// Forget makes the next epoch delete what is left of the dropped names, whose records the changelog no longer has.
-// They can then be used again.
+// Forget makes the next epoch delete all that the splits topic holds under the dropped names. The changelog must no
+// longer have records of these names. The names can then be used again.
 func (c *Epoch) Forget(w Writer) error {
 	c.rereads.Rebuilt, c.rereads.Missed = maps.Clone(c.rereads.Rebuilt), maps.Clone(c.rereads.Missed)
 	for _, as := range c.Dropped {

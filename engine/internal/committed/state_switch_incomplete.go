@@ -1,7 +1,8 @@
 package committed
 
-// replacing stands in place of a layout's hash if the changelog holds only a part of that state. Earlier releases
-// replaced state in place. Now only a switch after a loss of records leaves it, since no old state remains then.
+// replacing takes the place of a hash in Record.Layouts if the changelog holds only a part of that operator's state.
+// Earlier releases recorded it while they replaced state in place. Now only a Switch after a loss of changelog records
+// does so, since no old state remains then.
 const replacing = "replacing"
 
 // Replacing reports whether the changelog holds only a part of the state under a stable name.

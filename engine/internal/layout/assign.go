@@ -8,18 +8,18 @@ import (
 // Claim is what a worker tells the group when it joins. Assigned holds the shards of its last assignment.
 type Claim struct {
 	Worker
-	// Generation is the generation of that assignment. Of two claims to a shard, the later counts.
+	// Generation is the group generation of that assignment. If two workers claim a shard, the later generation wins.
 	Generation int32   `json:"generation,omitempty"`
 	Warm       Set     `json:"warm,omitempty"`   // the state partitions whose checkpoints are caught up
-	Layout     *Layout `json:"layout,omitempty"` // the Summary of the newest that the worker has seen
+	Layout     *Layout `json:"layout,omitempty"` // the Summary of the newest layout that the worker has seen
 }
 
 // Assign gives every shard to a worker. Names must differ, and at least one worker must not be Released.
 //
 //  1. A shard stays where it is, if the constraints allow that.
-//  2. A free shard goes to the worker with the fewest shards, then to the warmest.
-//  3. A worker relieves one that has two shards more. Shard 0 is never the one to move.
-//  4. The holder of a shard beyond the layout's has no other.
+//  2. A free shard goes to the worker with the fewest shards, then to the worker with the most of its state warm.
+//  3. A shard moves to a worker that has at least two shards fewer than its holder. Shard 0 never moves for balance.
+//  4. A worker that holds a shard of the next layout, which does not run yet, holds no other shard.
 func Assign(claims []Claim) *Roster {
 	d := draft{claims: slices.Clone(claims)}
 	slices.SortFunc(d.claims, func(d, b Claim) int { return cmp.Compare(d.Name, b.Name) })
@@ -42,19 +42,19 @@ func Assign(claims []Claim) *Roster {
 		w.Cold = d.IsCold(*w, d.claims[i].Warm)
 	}
 	if d.AnyVersion {
-		d.Constraints = decideConstraints(d.Workers, d.Layout) // the version is that of shard 0's holder
+		d.Constraints = decideConstraints(d.Workers, d.Layout) // the holder of shard 0 decides the version
 	}
 	return &d.Roster
 }
 
-// draft is a roster in the making.
+// draft is the roster that Assign is building.
 type draft struct {
 	Roster
 	claims []Claim   // in the order of Workers
-	shares [][]int32 // by shard
+	shares [][]int32 // the state partitions of each shard
 }
 
-// dropStaleClaims leaves each shard with the worker that was assigned it last.
+// dropStaleClaims gives each claimed shard to the worker that was assigned it last.
 func (d *draft) dropStaleClaims() {
 	holders := map[int]int{}
 	for i, c := range d.claims {
@@ -70,7 +70,7 @@ func (d *draft) dropStaleClaims() {
 	}
 }
 
-// freeDisallowed frees the shards that cannot stay where they are.
+// freeDisallowed frees the shards that the constraints do not allow their workers to keep.
 func (d *draft) freeDisallowed() {
 	for i := range d.Workers {
 		w := &d.Workers[i]
@@ -85,7 +85,7 @@ func (d *draft) freeDisallowed() {
 	}
 }
 
-// assignFree assigns the free shards of a range.
+// assignFree gives each free shard in [from, to) to the best worker.
 func (d *draft) assignFree(from, to int) {
 	for shard := from; shard < to; shard++ {
 		if holderOf(d.Workers, shard) < 0 {
@@ -94,7 +94,8 @@ func (d *draft) assignFree(from, to int) {
 	}
 }
 
-// moveOneShard moves one shard from a worker to another that has at least two fewer, and reports whether it could.
+// moveOneShard moves one shard from a worker to another worker that has at least two shards fewer, and reports whether it
+// could.
 func (d *draft) moveOneShard() bool {
 	var shard, from, to, gap, warmth int
 	for i, w := range d.Workers {
@@ -120,7 +121,8 @@ func (d *draft) moveOneShard() bool {
 	return true
 }
 
-// best returns the worker that should get a shard: with the fewest shards, then the warmest, then the first.
+// best returns the index of the worker that should get a shard. It prefers the fewest shards, then the most warm state
+// partitions of this shard, then the first name.
 func (d *draft) best(shard int) int {
 	best := -1
 	for i, w := range d.Workers {

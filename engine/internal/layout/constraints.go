@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// Constraints are what the workers and a layout decide together, before any shard is assigned.
+// Constraints is what follows from the group's workers and the last layout, before any shard is assigned.
 type Constraints struct {
-	// Version is the version that should run: that of most workers.
+	// Version is the pipeline version that should run, which is the version of most workers.
 	Version string `json:"version"`
 	// Runner is the version whose workers hold the layout's shards. It differs from Version until the cut.
 	Runner string `json:"runner"`
-	// AnyVersion is set if one worker runs the whole pipeline and keeps it whatever the others' versions.
+	// AnyVersion is set if one worker runs the whole pipeline, and keeps it whatever versions the other workers have.
 	AnyVersion bool `json:"any_version,omitempty"`
 
-	Partitions int `json:"partitions"` // of the state
-	Running    int `json:"running"`    // the layout's shards
-	Limit      int `json:"limit"`      // the shards that the pipeline file allows
-	Target     int `json:"target"`     // the shards that these workers can run, one each
+	Partitions int `json:"partitions"` // the number of state partitions
+	Running    int `json:"running"`    // the number of shards in the layout
+	Limit      int `json:"limit"`      // the number of shards that the pipeline file allows
+	Target     int `json:"target"`     // the number of shards that these workers can run, one each
 }
 
 // decideConstraints returns the constraints for workers that are sorted by name and hold no shard twice.
@@ -27,7 +27,8 @@ func decideConstraints(workers []Worker, l *Layout) Constraints {
 	if i := holderOf(workers, 0); i >= 0 {
 		c.Version = workers[i].Version
 	}
-	// A released worker cannot open a pipeline that has been distributed, so it must be replaced first.
+	// A worker of a release without shards cannot open a pipeline that has been distributed, so it must be replaced
+	// first.
 	alone := len(current) < len(workers) || !slices.ContainsFunc(workers, func(w Worker) bool { return w.Workers > 1 })
 	if alone && !l.Distributed() {
 		c.AnyVersion, c.Runner = true, c.Version
@@ -60,7 +61,7 @@ func decideConstraints(workers []Worker, l *Layout) Constraints {
 	return c
 }
 
-// workersValue returns the options.workers of most voters, in a tie the larger.
+// workersValue returns the value of options.workers that most voters have. In a tie, the larger value wins.
 func workersValue(voters []Worker) int {
 	votes := map[int]int{}
 	for _, w := range voters {
@@ -87,7 +88,8 @@ func (c Constraints) allows(w Worker, shard int) bool {
 	return w.Version == c.Version
 }
 
-// share returns the state partitions of a shard: in the layout, or else in the next.
+// share returns the state partitions of a shard. For a shard that the running layout lacks, it returns the shard's
+// partitions in the next layout.
 func (c Constraints) share(shard int) []int32 {
 	if shard < c.Running {
 		return Partitions(Place(c.Partitions, c.Running), shard)

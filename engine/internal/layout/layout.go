@@ -1,4 +1,6 @@
-// Package layout decides which shard has what, and which worker runs which shard. It does no I/O.
+// Package layout decides which shard owns which input and state partitions, and which worker runs which shard. It does no
+// I/O. A Layout is committed to the log; Assign is the assignor of the pipeline's consumer group; and Scaler decides when
+// the number of shards changes.
 package layout
 
 // ExchangeFormat is the version of the records that shards send each other.
@@ -13,12 +15,13 @@ type Layout struct {
 	// Cut is set once the shards have ended, and the splits topic holds all that they have committed.
 	// Shard 0 then has the whole pipeline until it commits the next layout.
 	Cut bool `json:"cut,omitempty"`
-	// Broken says why the shards cannot reach a cut, so that shard 0 must end them by force. LostRows is
-	// set at that cut if rows were between them.
+	// Broken is why the shards cannot reach a cut, so that shard 0 must end the layout by force. LostRows is set at that
+	// forced cut if rows were in transit between the shards.
 	Broken   string `json:"broken,omitempty"`
 	LostRows bool   `json:"lost_rows,omitempty"`
 
-	// Version identifies the pipeline that runs. Another version with the same Shape can read its exchange.
+	// Version identifies the pipeline that runs. Another version with the same Shape can read its rows in the exchange
+	// topic.
 	Version string `json:"version"`
 	Shape   string `json:"shape,omitempty"`
 	// Traffic is nil in the layouts of earlier releases.
@@ -54,7 +57,8 @@ func (l *Layout) Summary() *Layout {
 	return &Layout{Epoch: l.Epoch, Shards: l.Shards, Cut: l.Cut, Version: l.Version}
 }
 
-// Reader returns the shard that reads a partition of a source's topic, or -1 if that was added since.
+// Reader returns the shard that reads a partition of a source's topic, or -1 if the partition was added after the layout
+// began.
 func (l *Layout) Reader(topic string, partition int32) int {
 	shards, shared := l.Input[topic]
 	switch {
@@ -99,7 +103,7 @@ func Place(partitions, shards int) []int32 {
 	return placement
 }
 
-// Newer returns the later of two layouts, and a if neither is.
+// Newer returns the later of two layouts. It returns a if neither is later.
 func Newer(a, b *Layout) *Layout {
 	if a == nil || b != nil && (b.Epoch > a.Epoch || b.Epoch == a.Epoch && (b.Cut && !a.Cut || b.Broken != "" && a.Broken == "")) {
 		return b

@@ -9,9 +9,9 @@ import (
 type Worker struct {
 	Name string `json:"name"`
 	Setup
-	// Assigned lists the shards that the worker may run. Those beyond the layout's wait for the next layout.
+	// Assigned lists the shards that the worker may run. A shard that the running layout lacks waits for the next layout.
 	Assigned []int `json:"seats,omitempty"`
-	// Cold is set if the worker holds such a shard and does not have its state yet.
+	// Cold is set if the worker holds a shard of the next layout, and does not have that shard's state yet.
 	Cold bool `json:"cold,omitempty"`
 }
 
@@ -30,8 +30,8 @@ func (w Worker) Released() bool { return w.Setup == Setup{} }
 // Roster is the result of an assignment. Every worker gets all of it.
 type Roster struct {
 	Constraints
-	Layout  *Layout  `json:"layout,omitempty"` // the Summary of the newest that a worker had seen
-	Workers []Worker `json:"workers"`          // by name
+	Layout  *Layout  `json:"layout,omitempty"` // the Summary of the newest layout that any worker had seen
+	Workers []Worker `json:"workers"`          // sorted by name
 }
 
 // Find returns the worker of a name, or the zero Worker.
@@ -47,7 +47,7 @@ func (r *Roster) OutdatedBy(l *Layout) bool {
 	return Newer(r.Layout, l) != r.Layout && decideConstraints(r.Workers, l) != r.Constraints
 }
 
-// IsCold reports whether a worker that has these partitions warm lacks some of a shard beyond the layout's.
+// IsCold reports whether a worker holds a shard of the next layout, and warm lacks some of that shard's state partitions.
 func (r *Roster) IsCold(w Worker, warm Set) bool {
 	if w.Stateless || len(w.Assigned) == 0 || w.Assigned[0] < r.Running {
 		return false
@@ -56,8 +56,9 @@ func (r *Roster) IsCold(w Worker, warm Set) bool {
 	return warm.count(share) < len(share)
 }
 
-// Follow returns the state partitions that a worker should keep warm while this many shards run: those
-// that its shards are going to have, or for a standby those of its share of the shards.
+// Follow returns the state partitions whose changelog a worker should follow while the given number of shards run. These
+// are the partitions that its shards gain in the next layout. A standby follows the partitions of its share of the
+// running shards.
 func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 	if w.Stateless || w.Released() {
 		return nil
@@ -76,8 +77,8 @@ func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 	return partitions
 }
 
-// standbyRank returns a standby's place among those of its version, and their number. Each version's standbys
-// cover all shards, because only one version can take over.
+// standbyRank returns a standby's index among the standbys of its version, and the number of these standbys. Each
+// version's standbys cover all shards, because only one version can take over.
 func (r *Roster) standbyRank(w Worker) (rank, standbys int) {
 	standbys = 1
 	for _, other := range r.Workers {

@@ -8,7 +8,7 @@ import (
 const (
 	// stableFor lets workers that are started together cause one rescale.
 	stableFor = 3 * time.Second
-	// missingFor lets a worker restart without a rescale. Meanwhile another runs its shard.
+	// missingFor lets a worker restart without a rescale. Meanwhile another worker runs its shard.
 	missingFor = time.Minute
 	// coldFor bounds the wait for a worker that never catches up with the changelog.
 	coldFor = 10 * time.Minute
@@ -17,14 +17,16 @@ const (
 // Scaler delays changes of the number of shards. The zero value is ready to use.
 type Scaler struct {
 	last *Roster
-	// Since when the group has had its workers, options.workers has been below the layout's shards, and
-	// the workers have been too few. The last two are zero while that is not so.
+	// stable is since when the group has had the same workers. lowered is since when options.workers has been below the
+	// layout's number of shards, and missing is since when there have been too few workers. lowered and missing are zero
+	// while their condition does not hold.
 	stable, lowered, missing time.Time
-	cold                     map[string]time.Time // since when, by worker
+	cold                     map[string]time.Time // since when each worker has been Cold, by name
 }
 
-// Shards returns how many shards the next layout should have, and when that changes with time alone, or
-// the zero time. The caller calls it again then, and whenever the roster or the running shards change.
+// Shards returns how many shards the next layout should have. due is when the answer can change through time alone, or
+// the zero time. The caller calls Shards again at that time, and whenever the roster or the number of running shards
+// changes.
 func (s *Scaler) Shards(r *Roster, running int, now time.Time) (shards int, due time.Time) {
 	s.observe(r, running, now)
 	passed := func(t time.Time) bool {
@@ -68,7 +70,8 @@ func (s *Scaler) observe(r *Roster, running int, now time.Time) {
 	s.lowered, s.missing = since(r.Limit < running, s.lowered), since(r.Target < running, s.missing)
 }
 
-// growsAt returns when the group is stable and no worker is waited for.
+// growsAt returns when the layout may gain shards: once the group is stable, and the wait for every cold worker has timed
+// out.
 func (s *Scaler) growsAt() time.Time {
 	at := s.stable.Add(stableFor)
 	for _, since := range s.cold {

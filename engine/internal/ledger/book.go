@@ -34,11 +34,11 @@ const (
 //  2. A table's sink holds the table in committed state, except for the keys of its entries.
 //  3. An entry that an end-of-input flush has seen is tagged with its number, which no other flush has. So the
 //     tags of one that has failed mean nothing to the next.
-//  4. A flush of one epoch leaves no tags. So it changes nothing if it repeats the last one.
+//  4. A flush of one epoch leaves no tags. So it changes nothing if it repeats the last flush.
 type Book struct {
 	view       *statestore.View
 	partitions int32
-	endFlush   uint64 // its number; 0 outside an end-of-input flush
+	endFlush   uint64 // the number of the open end-of-input flush; 0 outside a flush
 	keepTags   bool
 
 	mu       sync.Mutex // serializes Filter and Hold
@@ -53,15 +53,15 @@ func Open(v *statestore.View) (*Book, error) {
 	return &Book{view: v, partitions: int32(len(v.Partitions())), families: [2]*statestore.Tables{streams, tables}}, errors.Join(err1, err2)
 }
 
-// BeginEndFlush makes the rows that follow provisional. number must not be 0, nor that of an end-of-input flush
-// which has committed anything.
+// BeginEndFlush makes the rows that follow provisional. number must not be 0, and must differ from the number of every
+// end-of-input flush that has committed anything.
 func (b *Book) BeginEndFlush(number uint64) { b.endFlush = number }
 
-// KeepTags is called once an end-of-input flush has needed a second epoch. Clearing its tags would then rewrite
-// every entry.
+// KeepTags makes the entries keep the number of the open end-of-input flush. It is called once the flush has needed a
+// second epoch, since clearing the numbers would then rewrite every entry.
 func (b *Book) KeepTags() { b.keepTags = true }
 
-// DropUnopened deletes the ledgers that Stream and Table have not returned: their sinks are gone.
+// DropUnopened deletes the ledgers that Stream and Table have not returned, because their sinks are gone.
 func (b *Book) DropUnopened() {
 	for space, family := range b.families {
 		for _, ns := range family.Namespaces(nil) {
@@ -85,7 +85,8 @@ type entries struct {
 	book   *Book
 	family *statestore.Tables
 	ns     int64
-	// inherited is set if an earlier end-of-input flush left entries. Otherwise ordinary epochs skip the ledger.
+	// inherited is set if an earlier end-of-input flush left entries. Without such entries, ordinary epochs skip the
+	// ledger.
 	inherited bool
 
 	pass  pass

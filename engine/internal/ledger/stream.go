@@ -12,17 +12,18 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An entry of a stream. Its key is the hash of a row and its event time, 8 bytes little endian.
+// The words of an entry in a stream's ledger. The entry's key is the hash of a row and its event time, 8 bytes little
+// endian.
 const (
 	copiesWritten = iota
-	copiesSeen    // in the end-of-input flush of seenIn
+	copiesSeen    // copies of the row in the end-of-input flush whose number is seenIn
 	eventTime     // MaxTime if unknown
 	seenIn        // the number of an end-of-input flush, or 0
 	streamWords
 )
 
-// Stream is the ledger of a stream's sink: the provisional rows that it has received. A stream cannot
-// take them back, but it need not get them twice.
+// Stream is the ledger of a stream's sink: the provisional rows that the sink has received. A stream cannot retract these
+// rows, but the sink need not get them twice.
 type Stream struct {
 	entries
 	rows     tablerows.Encoder
@@ -30,7 +31,8 @@ type Stream struct {
 	held     atomic.Int64                // see HoldBack
 	outdated []connector.ProvisionalRows // see TakeOutdated
 
-	// The earliest event times that Expire has kept, in its last pass and so far in this one.
+	// earliest is the earliest event time that Expire has kept in its last complete pass. keeps is the same for the pass
+	// that is under way.
 	earliest, keeps int64
 }
 
@@ -45,7 +47,7 @@ func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) { return s.F
 // Flushing reports whether rows are provisional.
 func (s *Stream) Flushing() bool { return s.book.endFlush != 0 }
 
-// FilterAndTag is Filter. Unless hashes is nil, it also sets the hash of each row that stays, by row number.
+// FilterAndTag is like Filter. Unless hashes is nil, it also stores there the hash of each row that stays, by row number.
 func (s *Stream) FilterAndTag(b *columnar.Batch, hashes []uint64) (*columnar.Batch, error) {
 	if !s.active() {
 		return b, nil
@@ -79,7 +81,8 @@ func (s *Stream) FilterAndTag(b *columnar.Batch, hashes []uint64) (*columnar.Bat
 	return b.Select(write), nil
 }
 
-// find returns the slots of keys, 0 for those without an entry. In an end-of-input flush it creates them.
+// find returns the slot of each key in s.keys, or 0 for a key without an entry. In an end-of-input flush it creates the
+// missing entries.
 func (s *Stream) find(t *statestore.Table) ([]statestore.Slot, error) {
 	s.slots = slices.Grow(s.slots[:0], len(s.sel))[:len(s.sel)]
 	if s.book.endFlush != 0 {
@@ -104,7 +107,8 @@ func countProvisional(entry []uint64, endFlush uint64, b *columnar.Batch, row in
 	return true
 }
 
-// countDown makes one provisional copy of key i final. It reports true if none was left.
+// countDown makes one provisional copy of the row with key i final. It returns true if no copy was left, so that the sink
+// lacks the row.
 func (s *Stream) countDown(t *statestore.Table, i int32) (fresh bool, err error) {
 	var slot [1]statestore.Slot
 	if err := t.Upsert(&s.keys, []int32{i}, slot[:]); err != nil {
@@ -118,13 +122,13 @@ func (s *Stream) countDown(t *statestore.Table, i int32) (fresh bool, err error)
 	return copies == 0, t.Remove(slot[0])
 }
 
-// encode sets keys to the keys of the selected rows, and sel to all of them.
+// encode sets s.keys to the keys of the selected rows, and s.sel to the indexes of all these keys.
 func (s *Stream) encode(b *columnar.Batch) {
 	s.rows.Rows(b)
 	s.resetKeys()
 	for i := range b.Selected() {
 		h := s.rows.Hash[i]
-		if b.EventTime != nil { // it tells equal rows of different windows apart
+		if b.EventTime != nil { // the event time tells equal rows of different windows apart
 			h = bits.RotateLeft64(h, 32) ^ uint64(b.EventTime[i])*0x9e3779b97f4a7c15
 		}
 		s.addKey(h)
@@ -150,7 +154,8 @@ func (s *Stream) addKey(rowHash uint64) {
 	k.Partition = append(k.Partition, columnar.PartitionOf(h, s.book.partitions))
 }
 
-// Adopt adds entries for rows that an older program recorded: copies by hash.
+// Adopt adds entries for the provisional rows that an earlier release has recorded. rows holds the number of copies, by
+// hash.
 func (s *Stream) Adopt(rows map[uint64]int) error {
 	for h, copies := range rows {
 		s.resetKeys()
@@ -170,7 +175,7 @@ func (s *Stream) Adopt(rows map[uint64]int) error {
 
 // Reconcile ends an end-of-input flush. It forgets the rows that the flush did not repeat, and returns their
 // number: the sink holds them, but a single run over the input would not have written them. It stops when
-// the epoch is full, and must be called in the following ones until it is done.
+// the epoch is full, and must be called in the following epochs until it is done.
 func (s *Stream) Reconcile() (outdated int64, done bool, err error) {
 	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (sweepAction, error) {
 		entry, seen := page.Words()[at:], uint64(0)
@@ -192,7 +197,8 @@ func (s *Stream) Reconcile() (outdated int64, done bool, err error) {
 	return outdated, done, err
 }
 
-// Expire is Reconcile for a pipeline that no longer ends: it forgets the rows behind the watermark.
+// Expire replaces Reconcile in a pipeline whose input is no longer bounded. It forgets the rows behind the watermark, and
+// returns their number.
 func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) {
 	if watermark <= s.earliest {
 		return 0, true, nil
@@ -214,7 +220,7 @@ func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) 
 	return outdated, done, err
 }
 
-// outdate notes that copies of an entry's row are outdated, and returns their number.
+// outdate queues copies of an entry's row for TakeOutdated, and returns their number.
 func (s *Stream) outdate(page *statestore.Table, at statestore.Slot, copies uint64) int64 {
 	if copies > 0 {
 		var key [8]byte

@@ -1,8 +1,8 @@
 package ledger
 
-// HoldBack reports whether rows are provisional, and if so counts them. The caller then drops them in
-// place of calling Filter. That is for rows which each build on the one before, as a table's changes do:
-// the next run continues from committed state, and could not know what the sink has been told.
+// HoldBack reports whether rows are provisional, and if so counts them. The caller then drops the rows instead of calling
+// Filter. This is for rows that each build on the previous row, as a table's changes do: the next run continues from
+// committed state, and could not know which changes the sink has received.
 func (s *Stream) HoldBack(rows int) bool {
 	if s.book.endFlush == 0 {
 		return false

@@ -6,11 +6,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// pass is how far a sweep over a ledger has come. It is not stored: after a failure it begins again.
+// pass is how far a sweep over a ledger has come. It is not stored, so after a failure the sweep begins again.
 type pass struct {
 	cursor statestore.Cursor
 	from   []byte // the least key that is left
-	kept   bool   // an entry before it remains
+	kept   bool   // the sweep has kept an entry so far
 	done   bool
 }
 
@@ -19,7 +19,7 @@ type sweepAction uint8
 
 const (
 	keep    sweepAction = iota
-	rewrite             // with the words that it now has in the page
+	rewrite             // store the words that visit has changed in the page
 	remove
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An entry of a table. Its key is the table's key. Its blob is the base: the key's row in committed
-// state, or nil if it has none.
+// The words of an entry in a table's ledger. The entry's key is the table's key. Its blob is the base: the key's row in
+// committed state, or nil if the key has no row there.
 const (
 	written   = iota // rowHash of what the sink holds, or noRow
 	changedIn        // the number of an end-of-input flush that has changed the key, or 0
@@ -81,8 +81,8 @@ func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error
 	return upserts.Select(write), nil
 }
 
-// Hold takes the place of Filter for a sink that is empty, and gets nothing before Reconcile. It keeps each
-// key's latest row as its base.
+// Hold replaces Filter for a sink that is empty and gets no rows before Reconcile. It keeps each key's latest row as the
+// key's base.
 func (l *Table) Hold(upserts *columnar.Batch) error {
 	l.book.mu.Lock()
 	defer l.book.mu.Unlock()
@@ -114,7 +114,7 @@ func (l *Table) selectRows(b *columnar.Batch) {
 	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
 }
 
-// row returns the encoding of row i if it is a retraction and retracted is set, or neither; else nil.
+// row returns the encoding of row i if retracted matches whether the row is a retraction, and otherwise nil.
 func (l *Table) row(b *columnar.Batch, i int32, retracted bool) []byte {
 	if retracted != (b.Back != nil && b.Back[i]) {
 		return nil
@@ -144,7 +144,7 @@ func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
 
 // Reconcile writes the base of each key that the open end-of-input flush has not changed, and forgets the key. After
 // a flush, the sink then holds what a single run would have written. After an ordinary epoch, it holds
-// the committed table. Reconcile stops when the epoch is full, and must be called in the following ones
+// the committed table. Reconcile stops when the epoch is full, and must be called in the following epochs
 // until it is done.
 func (l *Table) Reconcile(write func(*columnar.Batch) error) (done bool, err error) {
 	out := tablerows.NewBuilder(l.schema, l.key, write)
@@ -172,9 +172,9 @@ func (l *Table) Reconcile(write func(*columnar.Batch) error) (done bool, err err
 	return done, out.Flush()
 }
 
-// Withdraw empties the ledger of a sink that is about to receive the whole table again, with other
-// columns or rows. It deletes the keys that only an end-of-input flush had, since the table cannot name them. write
-// may commit the epoch.
+// Withdraw empties the ledger of a sink that is about to receive the whole table again, with other columns or rows. It
+// deletes from the sink the keys that only an end-of-input flush has written, since the table's state does not have these
+// keys. write may commit the epoch.
 func (l *Table) Withdraw(write func(*columnar.Batch) error) error {
 	t := l.family.Lookup(l.ns)
 	if t == nil {

@@ -7,23 +7,24 @@ import (
 	"github.com/millrace/millrace/engine/internal/exchange"
 )
 
-// Shards without input would commit empty epochs for ever, each for the sake of the others. But nobody waits for a
-// shard's barrier before committing its own, and a shard hears of that at once. So after an empty epoch a shard
-// rests: the next stays open until the shard has something to commit or to say, or another has committed it.
-//
-// It still looks at its splits every epoch_max, as one process does, and a row ends the epoch as early as ever.
+// Shards without input would commit empty epochs forever, each for the sake of the others. But a shard waits for another
+// shard's barrier only after it has committed its own barrier, and the other shard sees that commit at once. So after an
+// empty epoch a shard rests: its next epoch stays open until it has something to commit or a flag to change, or until
+// another shard has committed that epoch. A resting shard still polls its splits every epoch_max, as a single process
+// does, and a row ends the epoch as early as usual.
 
-// rest is what a shard knows after an empty epoch.
+// rest is what a shard remembers after an empty epoch: the flags that it has sent (said) and received (heard).
 type rest struct {
 	said, heard exchange.Flags
 	slack       time.Duration // see dataflow.Link.Slack
 }
 
-// moreEpochsFlags are the flags that ask for further epochs.
+// moreEpochsFlags are the barrier flags that ask for further epochs, and so prevent a rest.
 const moreEpochsFlags = exchange.Unfinished | exchange.Draining
 
-// longestRest is how long shards rest at most. Watermarks that have moved meanwhile take an epoch for each keyed
-// operator, so together that is less than a commit in commit.IdleEvery.
+// longestRest is how long shards rest at most. Watermarks that have moved meanwhile need one epoch for each keyed
+// operator. The rest grows with the number of these operators, so that a shard still commits less than once in
+// commit.IdleEvery on average.
 func (p *Peers) longestRest() time.Duration {
 	return commit.IdleEvery * time.Duration(2+len(p.Plan.Stages))
 }

@@ -18,17 +18,19 @@ import (
 )
 
 const (
-	// shardEpoch is the shortest epoch for each shard of a layout: an epoch costs a record for each pair of them.
+	// shardEpoch is what each shard of a layout adds to the shortest epoch, since an epoch costs a record for each pair
+	// of shards.
 	shardEpoch = 10 * time.Millisecond
-	// reportEvery is how often a shard commits its counters. It also does before a rest.
+	// reportEvery is how often a shard commits its counters. It also commits them before it rests; see idle_epochs.go.
 	reportEvery = time.Second
-	// trimEvery is how often it deletes what it has read.
+	// trimEvery is how often a shard deletes the records of the exchange topic that it has read.
 	trimEvery = 10 * time.Second
-	// After calmEpochs without a crowded shard, the senders' share doubles.
+	// The limit on what a shard sends in an epoch is halved when any shard is Crowded, at most maxHalvings times. It
+	// doubles again after calmEpochs epochs without a crowded shard.
 	calmEpochs, maxHalvings = 8, 8
 )
 
-// Env is what Peers works on.
+// Env holds the dependencies of Peers.
 type Env struct {
 	Index    int // of the shard
 	Plan     *plan.Plan
@@ -43,26 +45,27 @@ type Env struct {
 	Trim func(ctx context.Context, shard int, read shuffle.Offsets)
 }
 
-// Condition is how a shard stands at the end of an epoch.
+// Condition is the state of a shard at the end of an epoch.
 type Condition struct {
 	Backlogged bool // an outbox is full
 	Paused     bool
-	Pausing    bool // it is paused, but results are still under way
-	Crowded    bool // the epoch's input was too much for it
+	Pausing    bool // the shard is paused, but results are still under way
+	Crowded    bool // the other shards have sent this shard too much for one epoch
 }
 
 // Peers is a shard's side of the exchange with the other shards; see dataflow.Link. While it is not Active, the
 // methods that each epoch calls do nothing.
 //
-//  1. A shard commits epoch n only after all have committed n-1, and with all that they sent it in n-1.
-//  2. It commits every epoch that another has committed, since that waits for its barrier. Otherwise it can rest.
+//  1. A shard commits epoch n only after all shards have committed n-1. Its input is all that they sent it in n-1.
+//  2. A shard commits every epoch that another shard has committed, since the other shard waits for its barrier.
+//     Otherwise it can rest; see idle_epochs.go.
 //  3. Once any shard drains, all do, also after a restart: they read no source.
-//  4. An epoch in which all barriers are quiet is the last. It has sent no row and no new watermark, so the
-//     next would have nothing to do.
+//  4. An epoch in which all barriers are quiet is the layout's last. Quiet means that a draining shard has sent no row
+//     and no new watermark, so the next epoch would have nothing to do.
 type Peers struct {
 	Env
 	commit.NopParticipant
-	// Heard is the input of the open epoch. The shard sets it once that is complete.
+	// Heard sums up the barriers that ended the open epoch's input. The shard sets it once that input is complete.
 	Heard *dataflow.Heard
 
 	shards int
@@ -73,8 +76,8 @@ type Peers struct {
 	stepping     bool
 	resumed      bool                // the open epoch is the first of an execution that continues its layout
 	next         *committed.Lockstep // what the open epoch commits
-	halvings     int                 // the senders' share of an epoch is halved this often
-	sinceAdapted int                 // epochs since crowding has changed
+	halvings     int                 // how many times the send limit is halved; see Full
+	sinceAdapted int                 // epochs since halvings was last adapted
 	rest         *rest               // nil unless the last epoch was empty
 
 	reported, trimmed time.Time
@@ -116,17 +119,18 @@ func (p *Peers) Stop() {
 // Active reports whether the shard runs among others.
 func (p *Peers) Active() bool { return p.shards > 0 }
 
-// Drain makes all shards stop reading, so that they reach a cut.
+// Drain makes all shards stop reading their sources, so that they reach a cut: an epoch after which no row is between
+// shards.
 func (p *Peers) Drain() { p.draining = true }
 
 // Draining reports whether any shard is known to have called Drain.
 func (p *Peers) Draining() bool { return p.draining }
 
-// Stepping reports whether some shard had steps left after the last epoch.
+// Stepping reports whether some shard had results left to emit after the last epoch.
 func (p *Peers) Stepping() bool { return p.stepping }
 
-// Full reports whether the splits have sent some shard its share of an epoch. The receiver cannot shorten
-// its epoch, whose input is committed.
+// Full reports whether this shard has sent any one shard as many bytes as it may in an epoch. The sender must apply the
+// limit, since the receiver cannot shorten an epoch whose input is already committed.
 func (p *Peers) Full() bool {
 	return p.Active() && p.writer.Sent() >= max(p.Txn.MaxBytes()/int64(p.shards)>>p.halvings, commit.MinEpochBytes)
 }
@@ -143,7 +147,7 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 	heard, unfinished := p.Heard, len(acks.Unfinished) > 0
 	p.draining = p.draining || heard.Any&exchange.Draining != 0
 	p.stepping = heard.Any&exchange.Unfinished != 0
-	throttled := c.Backlogged || c.Paused && !unfinished && !p.stepping // which also pauses a worker that cannot read the order
+	throttled := c.Backlogged || c.Paused && !unfinished && !p.stepping // this also pauses a worker that cannot read the order to pause
 	quiet := p.draining && !news && p.writer.Sent() == 0 && !unfinished && !acks.Waiting && !p.DelaysCut()
 	if quiet && (p.Last.Lockstep == nil || !p.Last.Lockstep.Quiet) { // after the cut, no shard has all the state to repair a loss
 		if err := p.Log.WatchChangelog(ctx, p.Last); err != nil {
@@ -163,13 +167,13 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 		p.rest = &rest{b.Flags, heard.Any, link.Slack(acks, p.longestRest())}
 	}
 	p.next = &committed.Lockstep{Offsets: p.next.Offsets, Fronts: heard.Fronts, Balance: link.Balance(), Draining: p.draining, Quiet: quiet}
-	if p.Last.Lockstep != nil { // or the epoch has had no input
+	if p.Last.Lockstep != nil { // otherwise this is the layout's first epoch, which has had no input
 		p.next.Offsets, p.next.Balance = heard.Offsets, committed.Sum(p.Last.Lockstep.Balance, p.next.Balance)
 	}
 	return p.writer.EndEpoch(p.Txn.NewWriter(ctx), p.Last.Number.Load()+1, b.Append(nil))
 }
 
-// Record adds the shard's place in the exchange to an epoch.
+// Record adds the shard's position in the exchange topic to an epoch, and at times its counters.
 func (p *Peers) Record(_ context.Context, e *commit.Epoch) error {
 	if !p.Active() {
 		return nil
@@ -196,7 +200,7 @@ func (p *Peers) EndEpoch(ctx context.Context) (throttled bool) {
 	return heard&exchange.Throttled != 0
 }
 
-// adaptSendLimit halves the senders' share at once, and raises it slowly.
+// adaptSendLimit halves the limit that Full applies as soon as a shard is crowded, and raises it slowly.
 func (p *Peers) adaptSendLimit(crowded bool) {
 	switch p.sinceAdapted++; {
 	case crowded:

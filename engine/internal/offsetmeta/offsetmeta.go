@@ -1,4 +1,5 @@
-// Package offsetmeta encodes the metadata that a pipeline commits with its group's offsets.
+// Package offsetmeta encodes the metadata that a pipeline commits with its group's offsets. The offset of a source's
+// partition carries an epoch and a watermark. The offset of the partition with the epoch records carries the commit ID.
 package offsetmeta
 
 import (
@@ -21,10 +22,11 @@ func Format(epoch uint64, watermark int64) string {
 	return fmt.Sprintf("v1 %d %d", epoch, watermark)
 }
 
-// CommitID returns the metadata for an epoch that names the attempt which commits it.
+// CommitID returns the metadata that identifies a commit: the epoch's number, and the take-over (attempt) that commits
+// it.
 func CommitID(epoch, attempt uint64) string { return fmt.Sprintf("v1 %d by %016x", epoch, attempt) }
 
-// maxOutdated is how many topics a commit ID names. With more, it stands for all topics.
+// maxOutdated is the most topics that a commit ID names. With more, the ID has a wildcard for all topics.
 const maxOutdated = 50
 
 // WithOutdated adds to a CommitID the topics in which rewinds have outdated records.
@@ -38,7 +40,8 @@ func WithOutdated(id string, topics []string) string {
 	return id
 }
 
-// Outdates reverses WithOutdated.
+// Outdates reports whether WithOutdated has added a topic to a commit ID. It can be true for other topics too, since the
+// ID holds only checksums or a wildcard.
 func Outdates(id, topic string) bool {
 	fields := strings.Fields(id)
 	return slices.Contains(fields, "o*") || slices.Contains(fields, outdatedField(topic))
@@ -50,7 +53,8 @@ func outdatedField(topic string) string { return fmt.Sprint("o", crc32.ChecksumI
 // partitions or more.
 const endsMaxBytes = 3000
 
-// WithEnds adds to a CommitID how far the epoch has written in partitions of the changelog, as far as they fit.
+// WithEnds adds to a CommitID the offsets up to which the epoch has written in partitions of the changelog. It leaves out
+// the partitions that do not fit into endsMaxBytes.
 func WithEnds(id string, ends map[int]int64) string {
 	text := []byte(id)
 	for _, partition := range slices.Sorted(maps.Keys(ends)) {
@@ -74,7 +78,8 @@ func Ends(id string) map[int]int64 {
 	return ends
 }
 
-// Parse reverses Format, and reads the epoch of a Mark. Foreign metadata yields epoch 0 and NoWatermark.
+// Parse reverses Format, and also reads the epoch of a CommitID. For metadata that the engine has not written, it returns
+// epoch 0, NoWatermark and an error.
 func Parse(s string) (epoch uint64, watermark int64, err error) {
 	watermark = NoWatermark
 	n, err := fmt.Sscanf(s, "v1 %d %d", &epoch, &watermark)

@@ -17,11 +17,12 @@ type Reader struct {
 	at      Offsets
 	shards  int
 	records client.Records
-	// overtaken is set if others have gone on without this shard. That is no fault if the epoch was the layout's last.
+	// overtaken is set if other shards have continued without this shard. That is no error if the epoch was the layout's
+	// last, so only the next Read returns it.
 	overtaken error
 }
 
-// NewReader returns the reader of one of that many shards. The caller must Close it.
+// NewReader returns the reader for one shard of a layout with the given number of shards. The caller must Close it.
 func NewReader(c *client.Client, topic string, shard, shards int, from Offsets) *Reader {
 	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, PartitionMaxBytes: 4 << 20, BufferBytes: 16 << 20})
 	r := &Reader{fetcher: f, at: from, shards: shards}
@@ -31,22 +32,22 @@ func NewReader(c *client.Client, topic string, shard, shards int, from Offsets) 
 	return r
 }
 
-// Handler takes the messages of an epoch.
+// Handler receives the messages of an epoch.
 type Handler interface {
-	// Begin is called when the epoch's first record is there, and so another shard has committed the epoch.
+	// Begin is called when the epoch's first record has arrived, which means that some shard has committed the epoch.
 	Begin(epoch uint64) error
-	// Take must not retain the message. offset is the same in every attempt at the epoch.
+	// Take receives one message, and must not retain it. offset is the same in every attempt at the epoch.
 	Take(offset int64, message []byte) error
 }
 
-// epochRead is the reading of one epoch.
+// epochRead is the state of one call of Reader.Read.
 type epochRead struct {
 	epoch    uint64
 	handler  Handler
 	begun    bool
 	parts    [][]byte // by sender, the beginning of a message that continues
 	barriers [][]byte // by sender
-	missing  int      // barriers
+	missing  int      // the number of barriers that have not arrived
 }
 
 // Read passes all messages of an epoch to h, and returns the barrier of each shard and the position after

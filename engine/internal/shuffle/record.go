@@ -19,7 +19,7 @@ const (
 	isBarrier = 1 << 0
 	continues = 1 << 1 // the sender's next record in this partition has more of the message
 
-	// partBytes is the most of a message that one record holds: half of what topics take by default.
+	// partBytes is the most bytes of a message that one record holds: half of a topic's default max.message.bytes.
 	partBytes = 512 << 10
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// trimTimeout keeps a trim from outlasting the next, which makes up for it.
+// trimTimeout keeps a call of Trim from lasting until the next call, which deletes the same records anyway.
 const trimTimeout = 8 * time.Second
 
 // Trim deletes what a shard has read. The position must have been committed.

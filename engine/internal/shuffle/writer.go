@@ -1,6 +1,6 @@
-// Package shuffle carries messages from shard to shard, through a pipeline's exchange topic. In each epoch a
-// shard sends any number of them to every shard, itself included, and last a barrier. It knows nothing of
-// their content.
+// Package shuffle carries messages from shard to shard, through a pipeline's exchange topic. In each epoch a shard sends
+// any number of messages to every shard, itself included, and ends with a barrier. The package knows nothing of their
+// content.
 package shuffle
 
 import (
@@ -11,11 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// Partition returns the partition that holds what a shard is sent in an epoch.
+// Partition returns the partition that holds what a shard is sent in an epoch. Each shard has two partitions, for even
+// and for odd epochs.
 //
-// With one partition for each shard, a fast sender's open transaction could lie before a slow sender's
-// barrier of the epoch before. The last stable offset would hide that barrier, and all would wait for each
-// other. With two, each is sorted by epoch, so a position is one offset.
+// With only one partition, a fast sender's open transaction could lie before a slow sender's barrier of the previous
+// epoch. The last stable offset would hide that barrier, and all shards would wait for each other. With two partitions,
+// each is sorted by epoch, so a position in it is one offset.
 func Partition(shard int, epoch uint64) int32 { return int32(2*shard) + int32(epoch%2) }
 
 // Appender adds a record to the transaction of the open epoch.
@@ -31,15 +32,15 @@ type Writer struct {
 }
 
 type receiver struct {
-	bytes atomic.Int64 // of the open epoch's messages
+	bytes atomic.Int64 // the size of the open epoch's messages
 
-	// sending keeps the parts of a message together, and guards value. Its holder may wait for the log,
-	// and virtual time in tests stands still while another task waits for a sync.Mutex.
+	// sending keeps the parts of a message together, and guards value. It is not a sync.Mutex, because its holder may
+	// wait for the log, and virtual time in tests stands still while a task waits for a sync.Mutex.
 	sending wait.Lock
 	value   []byte
 }
 
-// NewWriter returns the writer of one of that many shards.
+// NewWriter returns the writer for the shard sender of a layout with the given number of shards.
 func NewWriter(topic string, sender, shards int) *Writer {
 	w := &Writer{topic: topic, sender: sender, to: make([]receiver, shards)}
 	for shard := range w.to {
@@ -75,7 +76,7 @@ func (w *Writer) Sent() (most int64) {
 
 func (w *Writer) write(out Appender, h header, shard int, message []byte) error {
 	to, now := &w.to[shard], time.Now().UnixMilli()
-	to.sending.Acquire(context.Background()) // the holder's Append ends with the producer
+	to.sending.Acquire(context.Background()) // the wait is bounded, since the holder's Append returns when the producer closes
 	defer to.sending.Release()
 	for more := true; more; {
 		part, next := message[:min(len(message), partBytes)], h
