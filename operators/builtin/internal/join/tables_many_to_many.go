@@ -8,7 +8,7 @@ import (
 )
 
 // If the result has both keys, a tablesJoin stores the right table as it does the left, which
-// takes the part of the many side. Each pair is a row of the result; outer.go adds the unmatched rows.
+// takes the part of the many side. Each pair is a row of the result; tables_outer.go adds the unmatched rows.
 
 // applyBoth stores the changes of both sides and emits their results.
 func (j *tablesJoin) applyBoth(out operators.Output) error {

@@ -12,26 +12,6 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// One change can have thousands of results, and one epoch can bring thousands of changes. The operators behind
-// the join would have to hold all those results until the epoch commits. So a join stops between two changes when
-// its burst is full, leaves the others in state, and returns operators.ErrUnfinished.
-
-// burst measures what a join has multiplied in the open epoch. The first result of each change does not count:
-// the epoch has had room for the change itself.
-type burst struct {
-	view  *statestore.View
-	bytes int
-}
-
-// resultOverhead is about what a result takes in another operator besides its values.
-const resultOverhead = 64
-
-func (b *burst) add(resultBytes int) { b.bytes += resultBytes + resultOverhead }
-func (b *burst) full() bool          { return b.view.OutputFull(b.bytes) }
-
-// errBurstFull ends a loop over changes.
-var errBurstFull = errors.New("the burst is full")
-
 // deferred holds the changes of one table that a join has not applied yet. Its results are always
 // the join of the rows that it has applied.
 type deferred struct {
@@ -228,17 +208,4 @@ func (j *existenceJoin) resume(operators.Output) error {
 		right.Words()[slot] += c.delta
 		return j.traces.Put(1, c.partition, c.key[:columnar.KeyLen(c.key, j.onKinds)], c.trace)
 	})
-}
-
-// unfinished returns operators.ErrUnfinished if any changes are left.
-func unfinished(left bool) error {
-	if left {
-		return operators.ErrUnfinished
-	}
-	return nil
-}
-
-// rowsFrom returns the selected rows of a batch without the first n.
-func rowsFrom(b *columnar.Batch, n int) *columnar.Batch {
-	return b.Select(slices.Collect(b.Selected())[n:])
 }

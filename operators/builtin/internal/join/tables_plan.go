@@ -96,7 +96,7 @@ type tablesShape struct {
 
 	streams [2]bool // the inputs that get their last column, and key, from rowIDs
 
-	bothMany bool    // the result has both keys; see manytomany.go
+	bothMany bool    // the result has both keys; see tables_many_to_many.go
 	counted  [2]bool // then in place of outer and full: the inputs whose unmatched rows are emitted too
 	// keysMove is set if a pair can keep its key under other `on` values, and so in another task. Deletes of left rows are
 	// then never deferred: the pair's retraction would follow its new row by an epoch, and delete that downstream.
