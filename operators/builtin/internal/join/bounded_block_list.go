@@ -108,8 +108,8 @@ func (l *blockList) read(number int64, into *columnRows) error {
 	return into.decode(c.Page.Blob(c.Slots[0], 0))
 }
 
-// take removes the first block, and appends its rows.
-func (l *blockList) take(into *columnRows) error {
+// removeFirst removes the first block, and appends its rows.
+func (l *blockList) removeFirst(into *columnRows) error {
 	t := l.tables.At(l.input)
 	slot, err := l.keys.UpsertOne(t, l.partition, blockKey(l.First))
 	if err != nil {

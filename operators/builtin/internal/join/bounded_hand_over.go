@@ -60,7 +60,7 @@ func (h *handOver) step(blocks *[2]blockList, out operators.Output) error {
 		l, in := &blocks[input], &h.inputs[input]
 		for l.First < l.End && !h.view.OutputFull(bytes) {
 			in.reset()
-			if err := l.take(in.columnRows); err != nil {
+			if err := l.removeFirst(in.columnRows); err != nil {
 				return err
 			}
 			if err := h.join.Process(input, h.complete(in, l.First), out); err != nil {

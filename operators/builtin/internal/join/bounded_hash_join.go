@@ -12,28 +12,28 @@ import (
 // have a match, so either can be the build side for every `keep`.
 type hashJoin struct {
 	*boundedShape
-	build   int
-	out     operators.Output
-	rows    [2]*columnRows // by input
-	met     [2][]bool      // by input and row: it has a match
-	ids     [2]scanIDs
-	index   *hashIndex
-	first   []int32    // by probing row: its first match
-	pending [2][]int32 // pairs with equal keys
+	build    int
+	out      operators.Output
+	rows     [2]*columnRows // by input
+	hasMatch [2][]bool      // by input and row: it has a match
+	ids      [2]scanIDs
+	index    *hashIndex
+	first    []int32    // by probing row: its first match
+	pending  [2][]int32 // pairs with equal keys
 
 	checker    checker
-	candidates *takenRows // nil without a condition
-	results    *takenRows
+	candidates *resultBuilder // nil without a condition
+	results    *resultBuilder
 }
 
 func newHashJoin(s *boundedShape, build int, out operators.Output) *hashJoin {
-	h := &hashJoin{boundedShape: s, build: build, out: out, results: newTakenRows(s.pairs, s.wanted)}
+	h := &hashJoin{boundedShape: s, build: build, out: out, results: newResultBuilder(s.pairs, s.wanted)}
 	if s.where != nil {
 		read := s.where.read
 		if s.where.program.MayFail() { // a pair that fails is shown with all its values
 			read = slices.Repeat([]bool{true}, len(read))
 		}
-		h.checker, h.candidates = s.where.checker(), newTakenRows(s.where.pairs, read)
+		h.checker, h.candidates = s.where.checker(), newResultBuilder(s.where.pairs, read)
 	}
 	return h
 }
@@ -73,7 +73,7 @@ func (h *hashJoin) load(l *blockList, from, end int64) error {
 	if r.readsID {
 		h.ids[l.input].identify(r)
 	}
-	h.met[l.input] = append(h.met[l.input][:0], make([]bool, r.rows)...)
+	h.hasMatch[l.input] = append(h.hasMatch[l.input][:0], make([]bool, r.rows)...)
 	return nil
 }
 
@@ -116,10 +116,10 @@ func (h *hashJoin) probe() error {
 	oneIsEnough := h.existence && !h.checksAllPairs()
 	for i, row := range h.first {
 		for ; row != noRow; row = h.index.next[row] {
-			if oneIsEnough && h.build == 1 && h.met[0][i] {
+			if oneIsEnough && h.build == 1 && h.hasMatch[0][i] {
 				break
 			}
-			if oneIsEnough && h.build == 0 && h.met[0][row] {
+			if oneIsEnough && h.build == 0 && h.hasMatch[0][row] {
 				continue
 			}
 			*built, *probing = append(*built, row), append(*probing, int32(i))
@@ -136,7 +136,7 @@ func (h *hashJoin) probe() error {
 
 // markLeft marks the left rows whose key both sides have, without listing their pairs.
 func (h *hashJoin) markLeft() {
-	met := h.met[0]
+	met := h.hasMatch[0]
 	for i, row := range h.first {
 		if h.build == 1 {
 			met[i] = row != noRow
@@ -169,7 +169,7 @@ func (h *hashJoin) flush(fn func(rows [2][]int32) error) error {
 // match marks and emits the pairs that satisfy the condition. It overwrites them.
 func (h *hashJoin) match(pairs [2][]int32) error {
 	if h.where != nil {
-		candidates := h.candidates.take(h.rows, pairs)
+		candidates := h.candidates.build(h.rows, pairs)
 		passed, err := h.checker.pass(candidates, h.out)
 		if err != nil {
 			return err
@@ -187,7 +187,7 @@ func (h *hashJoin) match(pairs [2][]int32) error {
 	}
 	for input, rows := range pairs {
 		for _, i := range rows {
-			h.met[input][i] = true
+			h.hasMatch[input][i] = true
 		}
 	}
 	if h.existence || len(pairs[0]) == 0 {
@@ -201,7 +201,7 @@ func (h *hashJoin) emitAlone(input int) error {
 	if !h.sides[input].kept && !(h.matched && input == 0) {
 		return nil
 	}
-	for i, met := range h.met[input] {
+	for i, met := range h.hasMatch[input] {
 		if met == h.matched {
 			h.pending[input] = append(h.pending[input], int32(i))
 		}
@@ -215,4 +215,4 @@ func (h *hashJoin) emitAlone(input int) error {
 	return h.flush(h.emit)
 }
 
-func (h *hashJoin) emit(rows [2][]int32) error { return h.out.Emit(h.results.take(h.rows, rows)) }
+func (h *hashJoin) emit(rows [2][]int32) error { return h.out.Emit(h.results.build(h.rows, rows)) }

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// takenRows copies the rows that a hashJoin has listed into a batch.
-type takenRows struct {
+// resultBuilder copies the rows that a hashJoin has listed into a batch.
+type resultBuilder struct {
 	shape  *pairShape
 	needed []bool // by column; the others are null
 	cols   []*columnar.Buffer
@@ -17,15 +17,15 @@ type takenRows struct {
 	batch  columnar.Batch
 }
 
-func newTakenRows(shape *pairShape, needed []bool) *takenRows {
-	return &takenRows{
+func newResultBuilder(shape *pairShape, needed []bool) *resultBuilder {
+	return &resultBuilder{
 		shape: shape, needed: needed, cols: verb.NewBuffers(shape.schema.Columns), nulls: nullColumns(shape.schema),
 		batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(needed))},
 	}
 }
 
-// take returns a batch of pairs or, if one input has no rows listed, of the other's alone. It is valid until the next call.
-func (t *takenRows) take(inputs [2]*columnRows, rows [2][]int32) *columnar.Batch {
+// build returns a batch of pairs or, if one input has no rows listed, of the other's alone. It is valid until the next call.
+func (t *resultBuilder) build(inputs [2]*columnRows, rows [2][]int32) *columnar.Batch {
 	t.batch.Rows = max(len(rows[0]), len(rows[1]))
 	for c, col := range t.cols {
 		col.Reset(col.Type)
@@ -38,12 +38,12 @@ func (t *takenRows) take(inputs [2]*columnRows, rows [2][]int32) *columnar.Batch
 			t.batch.Cols[c] = t.nulls[c].Array(t.batch.Rows)
 		}
 	}
-	t.takeTraces(inputs, rows)
+	t.fillTraces(inputs, rows)
 	return &t.batch
 }
 
 // fill fills a column, unless no listed input has it.
-func (t *takenRows) fill(column int, inputs [2]*columnRows, rows [2][]int32) {
+func (t *resultBuilder) fill(column int, inputs [2]*columnRows, rows [2][]int32) {
 	if column == len(t.shape.from) {
 		t.fillSide(t.cols[column], rows)
 		return
@@ -57,7 +57,7 @@ func (t *takenRows) fill(column int, inputs [2]*columnRows, rows [2][]int32) {
 }
 
 // fillSide fills sideColumn.
-func (t *takenRows) fillSide(col *columnar.Buffer, rows [2][]int32) {
+func (t *resultBuilder) fillSide(col *columnar.Buffer, rows [2][]int32) {
 	side := bothSides
 	for input, name := range sideNames {
 		if len(rows[1-input]) == 0 {
@@ -69,8 +69,8 @@ func (t *takenRows) fillSide(col *columnar.Buffer, rows [2][]int32) {
 	}
 }
 
-// takeTraces gives each result the trace context of its left row, or else of its right one.
-func (t *takenRows) takeTraces(inputs [2]*columnRows, rows [2][]int32) {
+// fillTraces gives each result the trace context of its left row, or else of its right one.
+func (t *resultBuilder) fillTraces(inputs [2]*columnRows, rows [2][]int32) {
 	t.traces.Reset()
 	traced := inputs[0].traces.OrNil() != nil || inputs[1].traces.OrNil() != nil
 	for i := 0; traced && i < t.batch.Rows; i++ {

@@ -24,7 +24,7 @@ func TestTakenRowsKeepTheTracesOfTheirBlocks(t *testing.T) {
 			}
 		}
 	}
-	traces := newTakenRows(&pairShape{schema: side.schema}, nil).take(inputs, [2][]int32{{0, 2, 1}, {0, 1, 0}}).Traces
+	traces := newResultBuilder(&pairShape{schema: side.schema}, nil).build(inputs, [2][]int32{{0, 2, 1}, {0, 1, 0}}).Traces
 	if got := fmt.Sprintf("%s,%s,%s", traces.At(0), traces.At(1), traces.At(2)); got != "right,,left" {
 		t.Errorf("the pairs have the contexts %s", got)
 	}

@@ -31,8 +31,8 @@ type boundedSide struct {
 	held   []int // the columns that are stored, ascending
 	kept   bool  // its unmatched rows are emitted
 
-	identified bool // it is a stream, and the last column of schema is the added rowIDColumn
-	readsID    bool // something reads that column
+	hasRowID bool // it is a stream, and the last column of schema is the added rowIDColumn
+	readsID  bool // something reads that column
 }
 
 // addFinal sets the Final of a regular join's plan. in has the row IDs of the identified inputs.
@@ -47,8 +47,8 @@ func addFinal(plan *operators.Plan, in operators.PlanInput, on [2]verb.Key, iden
 	s := boundedShape{pairs: pairs, where: where, existence: isExistence(keep), matched: keep == keepMatched, incremental: plan}
 	s.nullsMatch = keep == keepFull && where == nil && isKey(on[0], in.Tables[0].Key) && isKey(on[1], in.Tables[1].Key)
 	for input, schema := range in.Inputs {
-		side := boundedSide{schema: schema, on: on[input].Indexes, kept: kept[input], identified: identified[input]}
-		if t := in.Tables[input]; t != nil && !side.identified && !(s.existence && input == 1) {
+		side := boundedSide{schema: schema, on: on[input].Indexes, kept: kept[input], hasRowID: identified[input]}
+		if t := in.Tables[input]; t != nil && !side.hasRowID && !(s.existence && input == 1) {
 			for _, name := range t.Key {
 				side.key = append(side.key, schema.Index(name))
 			}
@@ -73,7 +73,7 @@ func (s boundedShape) final(p *operators.Plan, wanted []string) {
 				read = append(read, from[input])
 			}
 		}
-		side.hold(read)
+		side.chooseStored(read)
 		for _, c := range side.held {
 			p.Columns[input] = append(p.Columns[input], side.schema.Columns[c].Name)
 		}
@@ -100,10 +100,10 @@ func isInteger(t columnar.Type) bool {
 	return t.Kind == columnar.Int64 || t.Kind == columnar.Timestamp || t.Kind == columnar.Date || t.Kind == columnar.Decimal
 }
 
-// hold sets held and readsID, given the columns that are read. A row's ID depends on all its values. A table's
+// chooseStored sets held and readsID, given the columns that are read. A row's ID depends on all its values. A table's
 // key must tell its rows apart after a hand-over, but there any numbers can stand in for unread integers.
-func (s *boundedSide) hold(read []int) {
-	s.readsID = s.identified && slices.Contains(read, len(s.schema.Columns)-1)
+func (s *boundedSide) chooseStored(read []int) {
+	s.readsID = s.hasRowID && slices.Contains(read, len(s.schema.Columns)-1)
 	for c, column := range s.arriving() {
 		if s.readsID || slices.Contains(read, c) || slices.Contains(s.key, c) && column.Type.Kind != columnar.Int64 {
 			s.held = append(s.held, c)
@@ -113,7 +113,7 @@ func (s *boundedSide) hold(read []int) {
 
 // arriving returns the columns of the input's batches.
 func (s *boundedSide) arriving() []columnar.Column {
-	if s.identified {
+	if s.hasRowID {
 		return s.schema.Columns[:len(s.schema.Columns)-1]
 	}
 	return s.schema.Columns

@@ -37,10 +37,10 @@ var (
 	_ operator.Narrower      = (*existenceJoin)(nil)
 	_ operator.Retractor     = (*existenceJoin)(nil)
 
-	_ operators.EpochFlusher  = (*join)(nil)
-	_ operators.Forecaster    = (*join)(nil)
-	_ operator.BarrierEmitter = (*join)(nil)
-	_ operator.DueSearcher    = (*join)(nil)
+	_ operators.EpochFlusher  = (*intervalJoin)(nil)
+	_ operators.Forecaster    = (*intervalJoin)(nil)
+	_ operator.BarrierEmitter = (*intervalJoin)(nil)
+	_ operator.DueSearcher    = (*intervalJoin)(nil)
 
 	_ operators.TableHolder = keyedCommit{}
 

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// joinSide is one input of a join.
-type joinSide struct {
+// intervalSide is one input of a join.
+type intervalSide struct {
 	schema *columnar.Schema
 	on     verb.Key
 	reads  []string        // the columns of on and of the condition
@@ -26,7 +26,7 @@ type joinSide struct {
 }
 
 // retention returns how far the watermark must pass a row of an input before it can be evicted.
-func retention(sides [2]joinSide, input int) int64 {
+func retention(sides [2]intervalSide, input int) int64 {
 	far := sides[input].reach.Ahead
 	if other := sides[1-input]; other.outer {
 		far += other.reach.Ahead
@@ -34,18 +34,18 @@ func retention(sides [2]joinSide, input int) int64 {
 	return far
 }
 
-// join runs an interval join. Its sides use state spaces 0 and 1.
+// intervalJoin runs an interval join. Its sides use state spaces 0 and 1.
 //
 // Whether an outer row has matched is not stored but recomputed, after a restart or
 // when it has spilled. The other side's rows are therefore retained as long as any row that they
 // may have matched. For the same reason a join that emits left rows instead of pairs looks their
 // partners up only when no more can arrive: it could not tell a row's first match from a later one.
-type join struct {
+type intervalJoin struct {
 	verb.NoHooks
-	sides    [2]joinSide
+	sides    [2]intervalSide
 	lateness int64
 	shape    *pairShape
-	out      pairs
+	out      pairOutput
 
 	condition    *condition
 	where        *panePairs // nil without a condition
@@ -62,7 +62,7 @@ type join struct {
 // row; fewer retain rows longer.
 const panesWithin = 4
 
-func (j *join) Open(ctx *operators.Context) (err error) {
+func (j *intervalJoin) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("join: opened without state")
 	}
@@ -81,11 +81,11 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 		s.piece = firstPiece
 	}
 	j.burst.view = ctx.State
-	j.out = newPairs(j.shape, [2]*verb.Pruner{j.sides[0].pruner, j.sides[1].pruner})
+	j.out = newPairOutput(j.shape, [2]*verb.Pruner{j.sides[0].pruner, j.sides[1].pruner})
 	if j.condition != nil {
 		j.where = newPanePairs(j.condition, j.out.pruners)
 	}
-	if !j.sides[0].outer && !j.sides[1].outer || j.decidesItself() {
+	if !j.sides[0].outer && !j.sides[1].outer || j.matchesWhenDue() {
 		return nil
 	}
 	for _, p := range j.sides[0].rows.Panes() {
@@ -96,11 +96,11 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 	return nil
 }
 
-// decidesItself reports whether the rows of an outer side go through decide.
-func (j *join) decidesItself() bool { return j.where != nil || j.existence }
+// matchesWhenDue reports whether the rows of an outer side go through decide.
+func (j *intervalJoin) matchesWhenDue() bool { return j.where != nil || j.existence }
 
 // add stores pruned rows, and emits their pairs.
-func (j *join) add(input int, b *columnar.Batch, out operators.Output) error {
+func (j *intervalJoin) add(input int, b *columnar.Batch, out operators.Output) error {
 	return j.sides[input].rows.Add(b, func(p *rowbuffer.Pane, from int) error {
 		if j.existence {
 			return nil
@@ -114,7 +114,7 @@ func (j *join) add(input int, b *columnar.Batch, out operators.Output) error {
 
 // match finds the matches of a pane's rows, starting at from, among the rows in memory. If out is nil
 // it only marks them as matched.
-func (j *join) match(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
+func (j *intervalJoin) match(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
 	r := j.sides[input].reach
 	for _, q := range j.sides[1-input].rows.Near(slices.Min(p.Times[from:])-r.Back, slices.Max(p.Times[from:])+r.Ahead) {
 		j.candidates = q.Candidates(j.candidates, p, from, r)
@@ -125,12 +125,12 @@ func (j *join) match(input int, p *rowbuffer.Pane, from int, out operators.Outpu
 				j.out.add(input, row, partner)
 			}
 			if j.out.len() >= verb.ResultBatch {
-				if err := j.meet(bySide(input, p, q), out); err != nil {
+				if err := j.emitPairs(bySide(input, p, q), out); err != nil {
 					return err
 				}
 			}
 		}
-		if err := j.meet(bySide(input, p, q), out); err != nil {
+		if err := j.emitPairs(bySide(input, p, q), out); err != nil {
 			return err
 		}
 	}
@@ -138,21 +138,21 @@ func (j *join) match(input int, p *rowbuffer.Pane, from int, out operators.Outpu
 }
 
 // matchSpilled is like match for the other rows.
-func (j *join) matchSpilled(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
+func (j *intervalJoin) matchSpilled(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
 	return j.sides[1-input].rows.FindSpilled(p, from, j.sides[input].reach, func(q *rowbuffer.Pane, owners []int32) error {
 		for partner, row := range owners {
 			j.out.add(input, row, int32(partner))
 		}
-		return j.meet(bySide(input, p, q), out)
+		return j.emitPairs(bySide(input, p, q), out)
 	})
 }
 
-// meet takes the collected pairs of two panes. It marks the rows of those that satisfy the condition as
+// emitPairs takes the collected pairs of two panes. It marks the rows of those that satisfy the condition as
 // matched, and emits them unless out is nil.
-func (j *join) meet(panes [2]*rowbuffer.Pane, out operators.Output) (err error) {
+func (j *intervalJoin) emitPairs(panes [2]*rowbuffer.Pane, out operators.Output) (err error) {
 	rows := j.out.rows
 	if j.where != nil {
-		if rows, err = j.where.keep(panes, rows, out); err != nil {
+		if rows, err = j.where.filter(panes, rows, out); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func (j *join) meet(panes [2]*rowbuffer.Pane, out operators.Output) (err error) 
 		}
 	}
 	if out != nil {
-		j.measure(panes, rows)
+		j.addToBurst(panes, rows)
 		err = j.out.emit(panes, rows, out)
 	}
 	j.out.rows = [2][]int32{rows[0][:0], rows[1][:0]}
@@ -172,18 +172,18 @@ func (j *join) meet(panes [2]*rowbuffer.Pane, out operators.Output) (err error) 
 }
 
 // emitDue emits those rows of an outer side that are kept alone, once no match can arrive.
-func (j *join) emitDue(input int, watermark int64, out operators.Output) error {
+func (j *intervalJoin) emitDue(input int, watermark int64, out operators.Output) error {
 	s := &j.sides[input]
 	t := verb.Cutoff(watermark, j.lateness+s.reach.Ahead)
-	if j.decidesItself() {
-		return s.rows.Due(t, func(p *rowbuffer.Pane, rows []int32) error { return j.decide(input, p, rows, out) })
+	if j.matchesWhenDue() {
+		return s.rows.Due(t, func(p *rowbuffer.Pane, rows []int32) error { return j.resolveAndEmit(input, p, rows, out) })
 	}
 	return s.rows.Unmatched(t, j.sides[1-input].rows, s.reach, func(p *rowbuffer.Pane, rows []int32) error {
 		return j.out.emitAlone(input, p, rows, out)
 	})
 }
 
-func (j *join) Watermark(t int64, out operators.Output) error {
+func (j *intervalJoin) Watermark(t int64, out operators.Output) error {
 	if err := j.drainBacklog(out); err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 }
 
 // NextDue implements operators.Forecaster. Only the rows of an outer side wait for the watermark.
-func (j *join) NextDue() int64 {
+func (j *intervalJoin) NextDue() int64 {
 	due := columnar.MaxTime
 	for i := range j.sides {
 		if s := &j.sides[i]; s.outer {
@@ -217,7 +217,7 @@ func (j *join) NextDue() int64 {
 }
 
 // SearchDue implements operator.DueSearcher.
-func (j *join) SearchDue(search *forecast.Search) error {
+func (j *intervalJoin) SearchDue(search *forecast.Search) error {
 	for i := range j.sides {
 		if s := &j.sides[i]; s.outer {
 			if err := s.rows.SearchDue(search, j.lateness+s.reach.Ahead); err != nil {

@@ -23,7 +23,7 @@ const (
 	pieceBurstBytes = 256 << 10
 )
 
-func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error {
+func (j *intervalJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	s := &j.sides[input]
 	b = s.pruner.Prune(b)
 	n, err := j.addPieces(input, b, out)
@@ -34,7 +34,7 @@ func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error
 }
 
 // addPieces adds pruned rows until the burst is full, and returns their number.
-func (j *join) addPieces(input int, b *columnar.Batch, out operators.Output) (n int, err error) {
+func (j *intervalJoin) addPieces(input int, b *columnar.Batch, out operators.Output) (n int, err error) {
 	s := &j.sides[input]
 	for n < b.Len() && !j.burst.full() && err == nil {
 		piece, before := b, j.burst.bytes
@@ -53,8 +53,8 @@ func (j *join) addPieces(input int, b *columnar.Batch, out operators.Output) (n 
 	return n, err
 }
 
-// measure adds pairs to the burst, except as many as the piece has rows. The first stands for the size of all.
-func (j *join) measure(panes [2]*rowbuffer.Pane, rows [2][]int32) {
+// addToBurst adds pairs to the burst, except as many as the piece has rows. The first stands for the size of all.
+func (j *intervalJoin) addToBurst(panes [2]*rowbuffer.Pane, rows [2][]int32) {
 	more := len(rows[0]) - j.uncounted
 	j.uncounted = max(0, -more)
 	if more > 0 {
@@ -63,7 +63,7 @@ func (j *join) measure(panes [2]*rowbuffer.Pane, rows [2][]int32) {
 }
 
 // drainBacklog adds the rows that wait, or returns operators.ErrUnfinished.
-func (j *join) drainBacklog(out operators.Output) error {
+func (j *intervalJoin) drainBacklog(out operators.Output) error {
 	for input := range j.sides {
 		if err := j.sides[input].backlog.DrainWhile(func(b *columnar.Batch) (int, error) { return j.addPieces(input, b, out) }); err != nil {
 			return err
@@ -73,10 +73,10 @@ func (j *join) drainBacklog(out operators.Output) error {
 }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.
-func (j *join) EmitsAtBarrier() bool { return j.burst.full() }
+func (j *intervalJoin) EmitsAtBarrier() bool { return j.burst.full() }
 
 // FlushEpoch implements operators.EpochFlusher.
-func (j *join) FlushEpoch(out operators.Output) error {
+func (j *intervalJoin) FlushEpoch(out operators.Output) error {
 	left := j.drainBacklog(out)
 	if left != nil && !errors.Is(left, operators.ErrUnfinished) {
 		return left

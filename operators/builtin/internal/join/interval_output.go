@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// pairs collects a join's matches as row indexes into one pane per side, and owns the output batch.
-type pairs struct {
+// pairOutput collects a join's matches as row indexes into one pane per side, and owns the output batch.
+type pairOutput struct {
 	shape   *pairShape
 	pruners [2]*verb.Pruner // by input
 	rows    [2][]int32      // by input
@@ -21,8 +21,8 @@ type pairs struct {
 	traces  columnar.Traces
 }
 
-func newPairs(shape *pairShape, pruners [2]*verb.Pruner) pairs {
-	p := pairs{shape: shape, pruners: pruners, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
+func newPairOutput(shape *pairShape, pruners [2]*verb.Pruner) pairOutput {
+	p := pairOutput{shape: shape, pruners: pruners, batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
 	for _, c := range shape.schema.Columns {
 		p.cols = append(p.cols, columnar.NewBuffer(c.Type, 0))
 		p.nulls = append(p.nulls, columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull))
@@ -31,7 +31,7 @@ func newPairs(shape *pairShape, pruners [2]*verb.Pruner) pairs {
 }
 
 // from returns the input that supplies a column, among those with a pane, and its index there, or -1.
-func (p *pairs) from(column int, panes *[2]*rowbuffer.Pane) (input, at int) {
+func (p *pairOutput) from(column int, panes *[2]*rowbuffer.Pane) (input, at int) {
 	for input, at := range p.shape.from[column] {
 		if panes[input] != nil && at >= 0 {
 			return input, p.pruners[input].At[at]
@@ -40,15 +40,15 @@ func (p *pairs) from(column int, panes *[2]*rowbuffer.Pane) (input, at int) {
 	return 0, -1
 }
 
-func (p *pairs) len() int { return len(p.rows[0]) }
+func (p *pairOutput) len() int { return len(p.rows[0]) }
 
 // add records a pair: a row of the given input, and one of the other.
-func (p *pairs) add(input int, row, partner int32) {
+func (p *pairOutput) add(input int, row, partner int32) {
 	p.rows[input], p.rows[1-input] = append(p.rows[input], row), append(p.rows[1-input], partner)
 }
 
 // emit sends pairs of rows of two panes, in pieces: one row may have any number of matches.
-func (p *pairs) emit(panes [2]*rowbuffer.Pane, rows [2][]int32, out operators.Output) error {
+func (p *pairOutput) emit(panes [2]*rowbuffer.Pane, rows [2][]int32, out operators.Output) error {
 	for from, to := 0, 0; from < len(rows[0]); from = to {
 		to = pieceEnd(panes, rows, from)
 		p.choose(panes, rows, from, to)
@@ -69,7 +69,7 @@ func pieceEnd(panes [2]*rowbuffer.Pane, rows [2][]int32, from int) int {
 }
 
 // choose makes some of the pairs those of the next batch.
-func (p *pairs) choose(panes [2]*rowbuffer.Pane, rows [2][]int32, from, to int) {
+func (p *pairOutput) choose(panes [2]*rowbuffer.Pane, rows [2][]int32, from, to int) {
 	p.rows, p.times = [2][]int32{rows[0][from:to], rows[1][from:to]}, p.times[:0]
 	for i, l := range p.rows[0] {
 		p.times = append(p.times, max(panes[0].Times[l], panes[1].Times[p.rows[1][i]]))
@@ -86,7 +86,7 @@ func paneBytes(p *rowbuffer.Pane, rows []int32) (size int) {
 }
 
 // pickTraces gives each pair the trace context of its later traced row; the left one wins a tie.
-func (p *pairs) pickTraces(left, right *rowbuffer.Pane) *columnar.Traces {
+func (p *pairOutput) pickTraces(left, right *rowbuffer.Pane) *columnar.Traces {
 	if left.Traces.OrNil() == nil && right.Traces.OrNil() == nil {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (p *pairs) pickTraces(left, right *rowbuffer.Pane) *columnar.Traces {
 }
 
 // emitAlone sends rows of one side without a partner.
-func (p *pairs) emitAlone(input int, own *rowbuffer.Pane, rows []int32, out operators.Output) error {
+func (p *pairOutput) emitAlone(input int, own *rowbuffer.Pane, rows []int32, out operators.Output) error {
 	p.times = p.times[:0]
 	for _, i := range rows {
 		p.times = append(p.times, own.Times[i])
@@ -118,7 +118,7 @@ func (p *pairs) emitAlone(input int, own *rowbuffer.Pane, rows []int32, out oper
 
 // fill fills the needed columns of the batch; nil means all. The others are null, like those of a side
 // without a pane.
-func (p *pairs) fill(panes [2]*rowbuffer.Pane, needed []bool) {
+func (p *pairOutput) fill(panes [2]*rowbuffer.Pane, needed []bool) {
 	for i, c := range p.cols {
 		input, at := p.from(i, &panes)
 		if at < 0 || needed != nil && !needed[i] {
@@ -133,7 +133,7 @@ func (p *pairs) fill(panes [2]*rowbuffer.Pane, needed []bool) {
 }
 
 // send fills and emits the batch.
-func (p *pairs) send(panes [2]*rowbuffer.Pane, out operators.Output) error {
+func (p *pairOutput) send(panes [2]*rowbuffer.Pane, out operators.Output) error {
 	p.fill(panes, nil)
 	return verb.EmitWhole(&p.batch, func(column int) bool {
 		input, at := p.from(column, &panes)

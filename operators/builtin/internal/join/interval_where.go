@@ -10,15 +10,15 @@ import (
 type panePairs struct {
 	checker
 	*condition
-	probe pairs
+	probe pairOutput
 }
 
 func newPanePairs(c *condition, pruners [2]*verb.Pruner) *panePairs {
-	return &panePairs{checker: c.checker(), condition: c, probe: newPairs(c.pairs, pruners)}
+	return &panePairs{checker: c.checker(), condition: c, probe: newPairOutput(c.pairs, pruners)}
 }
 
-// keep removes the pairs that do not match from rows, which are indexes into panes. See checker.pass.
-func (w *panePairs) keep(panes [2]*rowbuffer.Pane, rows [2][]int32, out operators.Output) ([2][]int32, error) {
+// filter removes the pairs that do not match from rows, which are indexes into panes. See checker.pass.
+func (w *panePairs) filter(panes [2]*rowbuffer.Pane, rows [2][]int32, out operators.Output) ([2][]int32, error) {
 	needed := w.read
 	if w.program.MayFail() {
 		needed = nil // an error row shows the whole pair
@@ -40,9 +40,9 @@ func (w *panePairs) keep(panes [2]*rowbuffer.Pane, rows [2][]int32, out operator
 	return [2][]int32{rows[0][:kept], rows[1][:kept]}, nil
 }
 
-// decide looks up the partners of an outer side's rows, for which no more can arrive, and emits those of
+// resolveAndEmit looks up the partners of an outer side's rows, for which no more can arrive, and emits those of
 // the rows that the join keeps.
-func (j *join) decide(input int, p *rowbuffer.Pane, rows []int32, out operators.Output) error {
+func (j *intervalJoin) resolveAndEmit(input int, p *rowbuffer.Pane, rows []int32, out operators.Output) error {
 	var report operators.Output // other joins have reported a pair's failure when its rows met
 	if j.existence {
 		report = out
@@ -50,7 +50,7 @@ func (j *join) decide(input int, p *rowbuffer.Pane, rows []int32, out operators.
 	err := j.sides[1-input].rows.Partners(p, rows, j.sides[input].reach, func(q *rowbuffer.Pane, own, partners []int32) (err error) {
 		found := bySide(input, own, partners)
 		if j.where != nil {
-			found, err = j.where.keep(bySide(input, p, q), found, report)
+			found, err = j.where.filter(bySide(input, p, q), found, report)
 		}
 		for _, row := range found[input] {
 			p.Resolved[row] = true

@@ -94,7 +94,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	sides := [2]joinSide{{reach: rowbuffer.Reach{Back: before, Ahead: after}, outer: kept[0]}, {reach: rowbuffer.Reach{Back: after, Ahead: before}, outer: kept[1]}}
+	sides := [2]intervalSide{{reach: rowbuffer.Reach{Back: before, Ahead: after}, outer: kept[0]}, {reach: rowbuffer.Reach{Back: after, Ahead: before}, outer: kept[1]}}
 	behind, keys := int64(0), [][]string{on[0].Names, on[1].Names}
 	for i := range sides {
 		if kept[i] {
@@ -128,7 +128,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 			return rowbuffer.Audit(buffers...)
 		},
 		New: func() (operators.Operator, error) {
-			return &join{sides: sides, shape: shape, lateness: lateness, condition: where, existence: isExistence(keep), keepsMatched: keep == keepMatched}, nil
+			return &intervalJoin{sides: sides, shape: shape, lateness: lateness, condition: where, existence: isExistence(keep), keepsMatched: keep == keepMatched}, nil
 		},
 	}), nil
 }

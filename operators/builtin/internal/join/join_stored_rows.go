@@ -42,21 +42,21 @@ func (l *lister) StoredRows(layout statestore.StateLayout, input int) *operator.
 	case input < len(only) && only[input] != nil: // its table has the whole rows
 		return nil
 	case strings.HasPrefix(text, "join all rows of streams on ") && layout.Version == regularVersion && len(groups) >= 4:
-		return l.appended(groups[input], groups[2+input], input)
+		return l.appendingRows(groups[input], groups[2+input], input)
 	case strings.HasPrefix(text, "join tables on ") && layout.Version == regularVersion && len(groups) >= 5:
-		return l.joined(text, groups, input)
+		return l.tablesRows(text, groups, input)
 	case len(groups) < 2 || layout.Version > withTableVersion || !strings.Contains(text, " a table "):
 		return nil
 	case l.waits && l.in.Tables[input] == nil:
-		return l.waiting(input)
+		return l.waitingRows(input)
 	case l.in.Tables[input] == nil:
 		return nil
 	case strings.Contains(text, " with the rows by ") && len(groups) >= 4:
-		return l.lookedUp(groups[2], groups[3], input)
+		return l.lookupTableRows(groups[2], groups[3], input)
 	case groups[0] == braced(l.keys[1-input]) && isKey(l.keys[input], l.in.Tables[input].Key):
-		return l.lookedUp(braced(l.keys[input]), groups[1], input)
+		return l.lookupTableRows(braced(l.keys[input]), groups[1], input)
 	case len(l.in.Tables[input].Key) == 1: // the layout does not tell the order of a longer key
-		return l.lookedUp("{"+l.in.Tables[input].Key[0]+"}", groups[1], input)
+		return l.lookupTableRows("{"+l.in.Tables[input].Key[0]+"}", groups[1], input)
 	}
 	return nil
 }
@@ -92,8 +92,8 @@ func (l *lister) missesNulls(schema *columnar.Schema, on []int, input int) bool 
 	})
 }
 
-// appended returns the rows of an appendingJoin. Right rows are stored without the columns of their key.
-func (l *lister) appended(onGroup, schemaGroup string, input int) *operator.StoredRows {
+// appendingRows returns the rows of an appendingJoin. Right rows are stored without the columns of their key.
+func (l *lister) appendingRows(onGroup, schemaGroup string, input int) *operator.StoredRows {
 	schema, on := l.side(onGroup, schemaGroup, input)
 	if schema == nil || l.missesNulls(schema, on, input) {
 		return nil
@@ -125,8 +125,8 @@ func buffersOf(all []*columnar.Buffer, columns []int) (of, others []*columnar.Bu
 	return of, slices.DeleteFunc(slices.Clone(all), func(b *columnar.Buffer) bool { return slices.Contains(of, b) })
 }
 
-// joined returns the rows of a tablesJoin or an existenceJoin.
-func (l *lister) joined(text string, groups []string, input int) *operator.StoredRows {
+// tablesRows returns the rows of a tablesJoin or an existenceJoin.
+func (l *lister) tablesRows(text string, groups []string, input int) *operator.StoredRows {
 	bothMany, schemas := strings.Contains(text, groups[2]+" and right by {"), groups[3:]
 	if bothMany {
 		schemas = groups[4:]
@@ -141,7 +141,7 @@ func (l *lister) joined(text string, groups []string, input int) *operator.Store
 		kind = operator.StreamRows
 	}
 	if isExistence(keep) && input == 1 {
-		return l.elements(groups[1], schemas[1], kind)
+		return l.existenceRows(groups[1], schemas[1], kind)
 	}
 	schema, on := l.side(groups[input], schemas[input], input)
 	many := strings.Contains(text, groups[1]+", "+sideNames[input]+" by {")
@@ -171,8 +171,8 @@ func (l *lister) joined(text string, groups []string, input int) *operator.Store
 	}}
 }
 
-// elements returns the right rows of an existenceJoin. They have only the columns that it reads, so those must be the same.
-func (l *lister) elements(onGroup, readGroup string, kind operator.RowsKind) *operator.StoredRows {
+// existenceRows returns the right rows of an existenceJoin. They have only the columns that it reads, so those must be the same.
+func (l *lister) existenceRows(onGroup, readGroup string, kind operator.RowsKind) *operator.StoredRows {
 	if l.read == nil || onGroup != braced(l.keys[1]) || readGroup != braced(*l.read) {
 		return nil
 	}
@@ -196,8 +196,8 @@ func (l *lister) elements(onGroup, readGroup string, kind operator.RowsKind) *op
 	}}
 }
 
-// lookedUp returns the table of a join with a stream.
-func (l *lister) lookedUp(keyGroup, schemaGroup string, input int) *operator.StoredRows {
+// lookupTableRows returns the table of a join with a stream.
+func (l *lister) lookupTableRows(keyGroup, schemaGroup string, input int) *operator.StoredRows {
 	schema, key := l.side(keyGroup, schemaGroup, input)
 	if schema == nil {
 		return nil
@@ -207,8 +207,8 @@ func (l *lister) lookedUp(keyGroup, schemaGroup string, input int) *operator.Sto
 	}}
 }
 
-// waiting returns the stream's rows that wait for the table. They name their columns themselves; see Plan.Holds.
-func (l *lister) waiting(input int) *operator.StoredRows {
+// waitingRows returns the stream's rows that wait for the table. They name their columns themselves; see Plan.Holds.
+func (l *lister) waitingRows(input int) *operator.StoredRows {
 	schema := l.in.Inputs[input]
 	return &operator.StoredRows{Kind: operator.WaitingRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
 		queue, err := rowbuffer.OpenQueue(v, waitingSpace, schema, l.keys[input].Indexes, l.in.EventTime[input])

@@ -153,8 +153,8 @@ func (p *encodedPairs) full() bool {
 	return len(p.batch.Back) >= verb.ResultBatch || p.bytes >= verb.ResultBytes
 }
 
-// take returns the indexes of the pairs that match, and forgets all. See checker.pass.
-func (p *encodedPairs) take(out operators.Output) ([]int32, error) {
+// evaluate returns the indexes of the pairs that match, and forgets all. See checker.pass.
+func (p *encodedPairs) evaluate(out operators.Output) ([]int32, error) {
 	if p.batch.Rows = len(p.batch.Back); p.batch.Rows == 0 {
 		return nil, nil
 	}

@@ -73,7 +73,7 @@ func (j *matcher) joinCandidates(b *columnar.Batch, out operators.Output) (int, 
 				return errBurstFull
 			}
 			last = row
-			return j.offer(b, row, partner, out)
+			return j.addCandidate(b, row, partner, out)
 		})
 		if err != nil && !errors.Is(err, errBurstFull) {
 			return 0, err
@@ -106,11 +106,11 @@ func (j *matcher) eachCandidate(b *columnar.Batch, fn func(row int32, partner []
 	return nil
 }
 
-// offer takes a candidate of a row.
-func (j *matcher) offer(b *columnar.Batch, row int32, partner []byte, out operators.Output) error {
+// addCandidate takes a candidate of a row.
+func (j *matcher) addCandidate(b *columnar.Batch, row int32, partner []byte, out operators.Output) error {
 	c := j.candidates
 	if c.where == nil {
-		return j.accept(b, row, partner, out)
+		return j.acceptMatch(b, row, partner, out)
 	}
 	at := len(c.data)
 	c.data = append(c.data, partner...)
@@ -129,15 +129,15 @@ func (j *matcher) check(b *columnar.Batch, out operators.Output) error {
 	}
 	passed, err := c.where.pass(c.probe.build(b), out)
 	for i := 0; i < len(passed) && err == nil; i++ {
-		err = j.accept(b, c.probe.rows[passed[i]], c.partners[passed[i]], out)
+		err = j.acceptMatch(b, c.probe.rows[passed[i]], c.partners[passed[i]], out)
 	}
 	c.probe.reset()
 	c.partners, c.data = c.partners[:0], c.data[:0]
 	return err
 }
 
-// accept takes a match of a row.
-func (j *matcher) accept(b *columnar.Batch, row int32, partner []byte, out operators.Output) error {
+// acceptMatch takes a match of a row.
+func (j *matcher) acceptMatch(b *columnar.Batch, row int32, partner []byte, out operators.Output) error {
 	if err := j.completeBefore(b, row, out); err != nil {
 		return err
 	}

@@ -110,9 +110,9 @@ func (j *commitJoin) Watermark(int64, operators.Output) error { return nil }
 // FlushEpoch implements operators.EpochFlusher. Only here is it certain that no row is on its way to older versions.
 // The rows that still wait are to see their whole transaction, so its changes need no versions either.
 func (j *commitJoin) FlushEpoch(out operators.Output) error {
-	left := j.release(j.known, out)
-	if left == nil && !j.truncating && j.known != columnar.MaxTime {
-		left = j.versions.Advance(j.known + 1)
+	left := j.release(j.tableWatermark, out)
+	if left == nil && !j.truncating && j.tableWatermark != columnar.MaxTime {
+		left = j.versions.Advance(j.tableWatermark + 1)
 	}
 	if left != nil && !errors.Is(left, operators.ErrUnfinished) {
 		return left

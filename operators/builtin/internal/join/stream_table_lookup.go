@@ -48,9 +48,9 @@ func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
 func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	switch {
 	case input != j.stream && j.computed:
-		return j.change(b, j.rows.ApplyComputed)
+		return j.applyTableChanges(b, j.rows.ApplyComputed)
 	case input != j.stream:
-		return j.change(b, func(b *columnar.Batch) error { return j.rows.Process(0, b, out) })
+		return j.applyTableChanges(b, func(b *columnar.Batch) error { return j.rows.Process(0, b, out) })
 	case !j.flowing:
 		return j.waiting.Add(b)
 	}

@@ -49,8 +49,8 @@ func (j *matcher) withIndex(fn func(*table.Index) error) error {
 	return fn(j.index)
 }
 
-// change passes changes of the table to apply, by the table's key.
-func (j *matcher) change(b *columnar.Batch, apply func(*columnar.Batch) error) error {
+// applyTableChanges passes changes of the table to apply, by the table's key.
+func (j *matcher) applyTableChanges(b *columnar.Batch, apply func(*columnar.Batch) error) error {
 	if j.index == nil {
 		return apply(b)
 	}

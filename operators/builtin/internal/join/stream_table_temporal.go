@@ -28,17 +28,17 @@ type temporalJoin struct {
 	matcher
 	versions *table.Versioned
 
-	view     *statestore.View
-	rows     *rowbuffer.Rows    // buffered stream rows
-	released *statestore.Tables // release progress, by state partition
-	known    int64              // the table's watermark
-	coming   int64              // see ExpectWatermark
-	behind   bool               // a watermark is unfinished, and its repetition joins the rows that arrive meanwhile
-	saved    int64              // the value of known last written to released
-	before   map[int32]int64    // the contents of released at Open
-	now      []int32            // rows that need not wait
-	wait     []int32
-	one      statekey.Builder
+	view                *statestore.View
+	rows                *rowbuffer.Rows    // buffered stream rows
+	released            *statestore.Tables // release progress, by state partition
+	tableWatermark      int64              // the table's watermark
+	expectedWatermark   int64              // see ExpectWatermark
+	watermarkUnfinished bool               // a watermark is unfinished, and its repetition joins the rows that arrive meanwhile
+	saved               int64              // the value of known last written to released
+	releasedAtOpen      map[int32]int64    // the contents of released at Open
+	now                 []int32            // rows that need not wait
+	wait                []int32
+	one                 statekey.Builder
 }
 
 func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
@@ -58,10 +58,10 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	if j.released, err = ctx.State.Paged(releasedSpace, statestore.Layout{Words: 1}); err != nil {
 		return err
 	}
-	j.known = columnar.MinTime
+	j.tableWatermark = columnar.MinTime
 	j.saved = columnar.MinTime
-	j.coming = columnar.MinTime
-	j.before = map[int32]int64{}
+	j.expectedWatermark = columnar.MinTime
+	j.releasedAtOpen = map[int32]int64{}
 	left := j.released.At(0)
 	for _, p := range ctx.State.Partitions() {
 		slot, ok, err := left.FetchKey(p, nil)
@@ -69,7 +69,7 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 		if ok {
-			j.before[p] = int64(left.Words()[slot])
+			j.releasedAtOpen[p] = int64(left.Words()[slot])
 		}
 	}
 	return nil
@@ -77,14 +77,14 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	if input != j.stream {
-		return j.change(b, func(b *columnar.Batch) error { return j.versions.Apply(b, out) })
+		return j.applyTableChanges(b, func(b *columnar.Batch) error { return j.versions.Apply(b, out) })
 	}
-	if j.known == columnar.MaxTime {
+	if j.tableWatermark == columnar.MaxTime {
 		return j.joinNow(b, out)
 	}
 	j.now, j.wait = j.now[:0], j.wait[:0]
 	for i := range b.Selected() {
-		if t := b.EventTime[i]; t < j.known || t < j.releasedBefore(b.Keys.Partition[i]) {
+		if t := b.EventTime[i]; t < j.tableWatermark || t < j.releasedBefore(b.Keys.Partition[i]) {
 			j.now = append(j.now, i)
 		} else {
 			j.wait = append(j.wait, i)
@@ -103,7 +103,7 @@ func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 
 // joinNow joins rows that need not wait for the table. Those that the burst has no room for wait all the same.
 func (j *temporalJoin) joinNow(b *columnar.Batch, out operators.Output) error {
-	if j.behind {
+	if j.watermarkUnfinished {
 		return j.rows.AddDue(b)
 	}
 	n, err := j.join(b, out)
@@ -114,7 +114,7 @@ func (j *temporalJoin) joinNow(b *columnar.Batch, out operators.Output) error {
 }
 
 func (j *temporalJoin) releasedBefore(partition int32) int64 {
-	if t, ok := j.before[partition]; ok {
+	if t, ok := j.releasedAtOpen[partition]; ok {
 		return t
 	}
 	return columnar.MinTime
@@ -130,17 +130,17 @@ func (j *temporalJoin) Reread(at int64, step *reread.Step, inSource func(string)
 
 // ExpectWatermark takes the watermark that the inputs have reached, before Watermark can be called with it.
 // The engine calls it for a dated table.
-func (j *temporalJoin) ExpectWatermark(t int64) { j.coming = t }
+func (j *temporalJoin) ExpectWatermark(t int64) { j.expectedWatermark = t }
 
 // TableWatermark implements operators.TableWatcher.
 func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
-	j.known = max(j.known, t)
-	return j.noteProgress(j.release(t, out))
+	j.tableWatermark = max(j.tableWatermark, t)
+	return j.recordUnfinished(j.release(t, out))
 }
 
-// noteProgress sets j.behind from the result of a watermark, and returns that.
-func (j *temporalJoin) noteProgress(err error) error {
-	j.behind = errors.Is(err, operators.ErrUnfinished) && (j.behind || j.versions.DatedOnDisk())
+// recordUnfinished sets j.behind from the result of a watermark, and returns that.
+func (j *temporalJoin) recordUnfinished(err error) error {
+	j.watermarkUnfinished = errors.Is(err, operators.ErrUnfinished) && (j.watermarkUnfinished || j.versions.DatedOnDisk())
 	return err
 }
 
@@ -149,7 +149,7 @@ func (j *temporalJoin) release(t int64, out operators.Output) error {
 		if !j.versions.DatedOnDisk() {
 			return j.join(b, out)
 		}
-		switch err := j.versions.Advance(min(j.coming, b.EventTime[0])); {
+		switch err := j.versions.Advance(min(j.expectedWatermark, b.EventTime[0])); {
 		case errors.Is(err, operators.ErrUnfinished):
 			return 0, nil
 		case err != nil:
@@ -164,16 +164,16 @@ func (j *temporalJoin) continueBurst(out operators.Output) error {
 	if j.index == nil {
 		return nil
 	}
-	return j.release(j.known, out)
+	return j.release(j.tableWatermark, out)
 }
 
 func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
-	if j.index != nil || j.behind {
-		if err := j.release(j.known, out); err != nil {
-			return j.noteProgress(err)
+	if j.index != nil || j.watermarkUnfinished {
+		if err := j.release(j.tableWatermark, out); err != nil {
+			return j.recordUnfinished(err)
 		}
 	}
-	return j.noteProgress(j.versions.Advance(t))
+	return j.recordUnfinished(j.versions.Advance(t))
 }
 
 // SearchDue implements operator.DueSearcher. A quiet table's watermark is just ahead of its stream's.
@@ -194,8 +194,8 @@ func (j *temporalJoin) FlushEpoch(out operators.Output) error {
 // save ends the epoch's burst, and writes what is only in memory to state.
 func (j *temporalJoin) save() error {
 	j.burst.bytes = 0
-	if j.known > j.saved && j.known != columnar.MaxTime {
-		j.saved = j.known
+	if j.tableWatermark > j.saved && j.tableWatermark != columnar.MaxTime {
+		j.saved = j.tableWatermark
 		if err := j.saveProgress(); err != nil {
 			return err
 		}
@@ -207,14 +207,14 @@ func (j *temporalJoin) save() error {
 func (j *temporalJoin) saveProgress() error {
 	left := j.released.At(0)
 	for _, p := range j.view.Partitions() {
-		if j.releasedBefore(p) >= j.known {
+		if j.releasedBefore(p) >= j.tableWatermark {
 			continue
 		}
 		slot, err := j.one.UpsertOne(left, p, nil)
 		if err != nil {
 			return err
 		}
-		left.Words()[slot] = uint64(j.known)
+		left.Words()[slot] = uint64(j.tableWatermark)
 	}
 	return nil
 }

@@ -39,29 +39,29 @@ type tablesJoin struct {
 	traces  table.Traces // of this epoch, with the input as label
 
 	burst    burst
-	resumed  [2]bool     // by input: it has deferred changes, so its stored rows lag behind the retractions
-	deferred [2]deferred // by input
+	resumed  [2]bool            // by input: it has deferred changes, so its stored rows lag behind the retractions
+	deferred [2]deferredChanges // by input
 
 	unchecked *rowChanges    // nil without a condition
 	counts    [2]*pairCounts // by input; nil unless it is counted
 	scanning  bool           // the pairs are not new, so they are not counted, and their failures not reported
 
-	out     table.Changes
-	into    [2][]*columnar.Buffer // of out, by input and stored column
-	own     [2][]*columnar.Buffer // of out, by input: those that only this input supplies
-	paired  []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
-	scratch []*columnar.Buffer    // those buffers
-	singles []statestore.Slot     // by changed key of the single side
-	met     bool                  // the change that is being applied has had a match
-	done    []bool                // by changed key of the single side: its results have been emitted
-	near    []statestore.Slot
-	under   statekey.Prefix
-	cursor  statestore.Cursor
-	reader  table.PrefixReader
-	probe   []byte
-	sel     []int32
-	slots   []statestore.Slot
-	ons     statekey.Builder
+	out        table.Changes
+	into       [2][]*columnar.Buffer // of out, by input and stored column
+	own        [2][]*columnar.Buffer // of out, by input: those that only this input supplies
+	paired     []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
+	scratch    []*columnar.Buffer    // those buffers
+	singles    []statestore.Slot     // by changed key of the single side
+	hasMatch   bool                  // the change that is being applied has had a match
+	done       []bool                // by changed key of the single side: its results have been emitted
+	matchSlots []statestore.Slot
+	under      statekey.Prefix
+	cursor     statestore.Cursor
+	reader     table.PrefixReader
+	probe      []byte
+	sel        []int32
+	slots      []statestore.Slot
+	onKeys     statekey.Builder
 }
 
 // A stored row consists of the length of its key's `on` prefix and the encoded row.
@@ -141,8 +141,8 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 	return j.traces.Add(int64(input), b, &keys, nil)
 }
 
-// partner is a single-side row before and after the epoch.
-type partner struct{ was, is []byte }
+// rowUpdate is a single-side row before and after the epoch.
+type rowUpdate struct{ was, is []byte }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (j *tablesJoin) FlushEpoch(out operators.Output) error {
@@ -168,7 +168,7 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	for input := 0; input < len(j.tables) && err == nil; input++ {
 		err = j.emitUnmatched(input, out)
 	}
-	return cmp.Or(err, unfinished(j.deferred[0].left || j.deferred[1].left))
+	return cmp.Or(err, unfinished(j.deferred[0].remaining || j.deferred[1].remaining))
 }
 
 // applyManyToOne stores the changes of both sides and emits their results.
@@ -180,7 +180,7 @@ func (j *tablesJoin) applyManyToOne(out operators.Output) error {
 	j.done, j.singles = append(j.done[:0], make([]bool, n.Len())...), slices.Grow(j.singles[:0], n.Len())[:n.Len()]
 	steps := [...]func() error{
 		func() error {
-			return j.untilFull(1-j.many, func(k int32, slot statestore.Slot) error { return j.emitSingle(k, slot, out) })
+			return j.applyUntilFull(1-j.many, func(k int32, slot statestore.Slot) error { return j.emitSingle(k, slot, out) })
 		},
 		func() error {
 			return j.eachChunk(j.many, 0, func(keys []int32, slots []statestore.Slot) error { return j.applyMany(keys, slots, out) })
@@ -260,19 +260,19 @@ func (j *tablesJoin) eachChanged(input int, from int32, apply func(k int32, slot
 func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operators.Output) error {
 	many, single := j.tables[j.many].At(0), j.tables[1-j.many].At(0)
 	n, others := &j.changes[j.many], &j.changes[1-j.many]
-	j.ons.Reset()
+	j.onKeys.Reset()
 	for _, k := range keys {
 		key := n.Keys.Key(k)
-		j.ons.Add(n.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], nil)
+		j.onKeys.Add(n.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], nil)
 	}
-	ons, all, partners := j.ons.Args()
+	ons, all, partners := j.onKeys.Args()
 	if err := single.Fetch(ons, all, partners); err != nil {
 		return err
 	}
 	single.PrefetchBlobs(partners)
 	for i, k := range keys {
-		s, on := slots[i], j.ons.Key(int32(i))
-		var p partner
+		s, on := slots[i], j.onKeys.Key(int32(i))
+		var p rowUpdate
 		if partners[i] != 0 {
 			p.was = single.Blob(partners[i], 0)
 		}
@@ -289,7 +289,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
-		j.matches.update(many, s, on, partner{before, after})
+		j.matches.update(many, s, on, rowUpdate{before, after})
 		if err := store(many, s, len(on), after); err != nil {
 			return err
 		}
@@ -304,10 +304,10 @@ func (j *tablesJoin) emitSingle(k int32, slot statestore.Slot, out operators.Out
 		return nil
 	}
 	n, many := &j.changes[1-j.many], j.tables[j.many].At(0)
-	on, p := n.Keys.Key(k), partner{was: j.tables[1-j.many].At(0).Blob(slot, 0)}
+	on, p := n.Keys.Key(k), rowUpdate{was: j.tables[1-j.many].At(0).Blob(slot, 0)}
 	_, p.is = n.Rows(k)
-	j.out.Trace, j.met = j.traces.Get(int64(1-j.many), n.Keys.Partition[k], on), false
-	if err := j.emitMatches(many, n.Keys.Partition[k], on, p, out); err != nil || j.met {
+	j.out.Trace, j.hasMatch = j.traces.Get(int64(1-j.many), n.Keys.Partition[k], on), false
+	if err := j.emitMatches(many, n.Keys.Partition[k], on, p, out); err != nil || j.hasMatch {
 		return err
 	}
 	return j.emit(nil, nil, p, out)
@@ -315,12 +315,12 @@ func (j *tablesJoin) emitSingle(k int32, slot statestore.Slot, out operators.Out
 
 // emitMatches calls emitPage for the rows of the many side that have some `on` values. Those on disk stay
 // where they are, so there can be any number of them.
-func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []byte, p partner, out operators.Output) (err error) {
+func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []byte, p rowUpdate, out operators.Output) (err error) {
 	if !many.Partial() {
-		if j.near, err = j.matches.find(j.near[:0], many, on); err != nil {
+		if j.matchSlots, err = j.matches.find(j.matchSlots[:0], many, on); err != nil {
 			return err
 		}
-		return j.emitPage(many, j.near, p, out)
+		return j.emitPage(many, j.matchSlots, p, out)
 	}
 	c, span := &j.cursor, j.under.Of(partition, on, 0)
 	span.Prefix = on
@@ -333,12 +333,12 @@ func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []b
 }
 
 // emitPage emits the results of a changed partner with the unchanged rows in some slots.
-func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p partner, out operators.Output) error {
+func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p rowUpdate, out operators.Output) error {
 	changes := &j.changes[j.many]
 	page.PrefetchBlobs(slots)
 	for _, s := range slots {
 		row := page.Blob(s, 0)
-		j.meet(p, row)
+		j.addToBurst(p, row)
 		if changes.Len() > 0 {
 			if j.probe = page.Key(j.probe[:0], s); changed(changes, j.probe) {
 				continue
@@ -351,12 +351,12 @@ func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p
 	return nil
 }
 
-// meet counts the results of a changed row with one of its matches.
-func (j *tablesJoin) meet(p partner, match []byte) {
-	if j.met {
+// addToBurst counts the results of a changed row with one of its matches.
+func (j *tablesJoin) addToBurst(p rowUpdate, match []byte) {
+	if j.hasMatch {
 		j.burst.add(len(p.was) + len(p.is) + 2*len(match))
 	}
-	j.met = true
+	j.hasMatch = true
 }
 
 // store sets the word and the row in an upserted slot, or removes it if the row is nil.
@@ -369,7 +369,7 @@ func store(t *statestore.Table, s statestore.Slot, word int, row []byte) error {
 }
 
 // emitChecked is emit for partners that satisfy the condition.
-func (j *tablesJoin) emitChecked(before, after []byte, p partner, out operators.Output) error {
+func (j *tablesJoin) emitChecked(before, after []byte, p rowUpdate, out operators.Output) error {
 	if err := j.out.Reserve(2, out); err != nil {
 		return err
 	}
@@ -383,12 +383,12 @@ func (j *tablesJoin) emitChecked(before, after []byte, p partner, out operators.
 		j.countPair([2][]byte{after, p.is}, 1)
 	}
 	if had {
-		if err := j.pair(before, p.was, true); err != nil {
+		if err := j.appendResult(before, p.was, true); err != nil {
 			return err
 		}
 	}
 	if has {
-		return j.pair(after, p.is, false)
+		return j.appendResult(after, p.is, false)
 	}
 	return nil
 }
@@ -401,15 +401,15 @@ func (j *tablesJoin) yields(many, single []byte) bool {
 	return single != nil || j.outer
 }
 
-// pair adds a row to the result. One of many and single can be nil.
-func (j *tablesJoin) pair(many, single []byte, retract bool) error {
+// appendResult adds a row to the result. One of many and single can be nil.
+func (j *tablesJoin) appendResult(many, single []byte, retract bool) error {
 	j.out.Begin(retract)
 	j.out.Bytes += len(many) + len(single)
 	switch {
 	case single == nil:
-		return j.unmatched(j.many, many)
+		return j.appendUnmatched(j.many, many)
 	case many == nil:
-		return j.unmatched(1-j.many, single)
+		return j.appendUnmatched(1-j.many, single)
 	}
 	j.appendSide(bothSides)
 	for _, col := range j.scratch { // they duplicate columns of the many side
@@ -421,8 +421,8 @@ func (j *tablesJoin) pair(many, single []byte, retract bool) error {
 	return columnar.DecodeKey(single, j.paired)
 }
 
-// unmatched appends a row of one input, with nulls in the columns of the other.
-func (j *tablesJoin) unmatched(input int, row []byte) error {
+// appendUnmatched appends a row of one input, with nulls in the columns of the other.
+func (j *tablesJoin) appendUnmatched(input int, row []byte) error {
 	for _, c := range j.own[1-input] {
 		c.AppendNull()
 	}

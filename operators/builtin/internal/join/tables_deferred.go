@@ -12,12 +12,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// deferred holds the changes of one table that a join has not applied yet. Its results are always
+// deferredChanges holds the changes of one table that a join has not applied yet. Its results are always
 // the join of the rows that it has applied.
-type deferred struct {
-	view   *statestore.View
-	tables *statestore.Tables
-	left   bool // some remain after this epoch
+type deferredChanges struct {
+	view      *statestore.View
+	tables    *statestore.Tables
+	remaining bool // some remain after this epoch
 	// applied is the number of changes that the last epoch had room for. The next one takes twice as many
 	// out of state, since it must put back those that do not fit.
 	applied int
@@ -41,27 +41,27 @@ const deferredSpace = 2
 // leastResumed is how many changes an epoch takes out of state at least.
 const leastResumed = 16
 
-func (d *deferred) open(v *statestore.View, input int) (err error) {
+func (d *deferredChanges) open(v *statestore.View, input int) (err error) {
 	d.view = v
 	d.tables, err = v.Paged(deferredSpace+uint8(input), statestore.Layout{Words: 3, Blobs: 2})
 	return err
 }
 
-func (d *deferred) any() bool { return d.tables.Lookup(0) != nil }
+func (d *deferredChanges) any() bool { return d.tables.Lookup(0) != nil }
 
 // put stores a change of a key that has none in state.
-func (d *deferred) put(c deferredChange) error {
+func (d *deferredChanges) put(c deferredChange) error {
 	t := d.tables.At(0)
 	slot, err := d.keys.UpsertOne(t, c.partition, c.key)
 	if err != nil {
 		return err
 	}
-	t.Words()[slot], d.left = c.delta, true
+	t.Words()[slot], d.remaining = c.delta, true
 	return errors.Join(t.SetBlob(slot, 0, c.row), t.SetBlob(slot, 1, c.trace))
 }
 
-// take removes the changes of some keys, and calls fn with the index in sel and the delta of each.
-func (d *deferred) take(keys *statestore.Keys, sel []int32, fn func(i int, delta uint64)) error {
+// removeKeys removes the changes of some keys, and calls fn with the index in sel and the delta of each.
+func (d *deferredChanges) removeKeys(keys *statestore.Keys, sel []int32, fn func(i int, delta uint64)) error {
 	t := d.tables.At(0)
 	d.slots = slices.Grow(d.slots[:0], len(sel))[:len(sel)]
 	err := t.Fetch(keys, sel, d.slots)
@@ -75,11 +75,11 @@ func (d *deferred) take(keys *statestore.Keys, sel []int32, fn func(i int, delta
 }
 
 // resume removes the changes for one epoch, and calls fn with each. A change is valid during the call.
-func (d *deferred) resume(fn func(deferredChange) error) error {
+func (d *deferredChanges) resume(fn func(deferredChange) error) error {
 	t := d.tables.At(0)
 	c := &d.cursor
 	taken := 0
-	d.left = false
+	d.remaining = false
 	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, Limit: max(leastResumed, 2*d.applied)}); !d.view.OutputFull(taken) && c.Next(); {
 		d.slots = slices.Grow(d.slots[:0], len(c.Slots))[:len(c.Slots)]
 		if err := t.UpsertFrom(c.Page, c.Slots, d.slots); err != nil {
@@ -92,9 +92,9 @@ func (d *deferred) resume(fn func(deferredChange) error) error {
 				return err
 			}
 		}
-		taken, d.left = taken+c.Bytes(), !c.Last()
+		taken, d.remaining = taken+c.Bytes(), !c.Last()
 	}
-	if !d.left && c.Err() == nil {
+	if !d.remaining && c.Err() == nil {
 		d.tables.Drop(0)
 	}
 	return c.Err()
@@ -107,7 +107,7 @@ func (j *tablesJoin) resume(input int) error {
 		return nil
 	}
 	j.sel = n.AppendChanged(j.sel[:0])
-	if err := d.take((*statestore.Keys)(&n.Keys), j.sel, func(int, uint64) {}); err != nil {
+	if err := d.removeKeys((*statestore.Keys)(&n.Keys), j.sel, func(int, uint64) {}); err != nil {
 		return err
 	}
 	return d.resume(func(c deferredChange) error {
@@ -116,9 +116,9 @@ func (j *tablesJoin) resume(input int) error {
 	})
 }
 
-// untilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
+// applyUntilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
 // defers the others, which then count as unchanged; but see mustApply.
-func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
+func (j *tablesJoin) applyUntilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
 	d := &j.deferred[input]
 	n := &j.changes[input]
 	rows := j.tables[input].At(0)
@@ -197,7 +197,7 @@ func (j *existenceJoin) resume(operators.Output) error {
 		j.elements.Add(right.Partition(c.Is), j.key, nil)
 	}
 	keys, all, _ := j.elements.Args()
-	if err := j.deferred.take(keys, all, func(i int, delta uint64) { right.Words()[j.changed[i].Is] += delta }); err != nil {
+	if err := j.deferred.removeKeys(keys, all, func(i int, delta uint64) { right.Words()[j.changed[i].Is] += delta }); err != nil {
 		return err
 	}
 	return j.deferred.resume(func(c deferredChange) error {

@@ -88,7 +88,7 @@ type existenceJoin struct {
 	into        []*columnar.Buffer // of out, by stored column
 
 	burst    burst
-	deferred deferred // changes of the counts of right
+	deferred deferredChanges // changes of the counts of right
 	elements statekey.Builder
 
 	counted statekey.Builder // left rows whose count changes if the condition holds
@@ -152,12 +152,12 @@ func (j *existenceJoin) FlushEpoch(out operators.Output) error {
 	defer j.traces.Drop(0)
 	defer j.traces.Drop(1)
 	defer j.changes.Reset()
-	for _, step := range [...]func(operators.Output) error{j.resume, j.applyRight, j.applyLeft, j.count, j.emitChanged} {
+	for _, step := range [...]func(operators.Output) error{j.resume, j.applyRight, j.applyLeft, j.applyPairs, j.emitChanged} {
 		if err := step(out); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(j.out.Flush(out), unfinished(j.deferred.left))
+	return cmp.Or(j.out.Flush(out), unfinished(j.deferred.remaining))
 }
 
 // applyRight counts the elements that have appeared or vanished, for the left rows that have not changed.
@@ -198,7 +198,7 @@ func (j *existenceJoin) applyRight(out operators.Output) error {
 				j.burst.add(2 * len(page.Blob(s, 0))) // the row is also fetched, to change its count
 			}
 			met = true
-			return j.offer(partition, key, [2][]byte{page.Blob(s, 0), j.key[n:]}, had, out)
+			return j.addPair(partition, key, [2][]byte{page.Blob(s, 0), j.key[n:]}, had, out)
 		})
 		if err != nil {
 			return err
@@ -235,7 +235,7 @@ func (j *existenceJoin) applyLeft(out operators.Output) error {
 		}
 		key, n := keys.Key(k), columnar.KeyLen(keys.Key(k), j.onKinds)
 		err := j.reader.Each(j.right.At(0), keys.Partition[k], key[:n], 0, func(element []byte, _ *statestore.Table, _ statestore.Slot) error {
-			return j.offer(keys.Partition[k], key, [2][]byte{row, element[n:]}, false, out)
+			return j.addPair(keys.Partition[k], key, [2][]byte{row, element[n:]}, false, out)
 		})
 		if err != nil {
 			return err
@@ -244,8 +244,8 @@ func (j *existenceJoin) applyLeft(out operators.Output) error {
 	return nil
 }
 
-// offer notes that a pair of a left row and an element has appeared or, with retract, vanished.
-func (j *existenceJoin) offer(partition int32, key []byte, pair [2][]byte, retract bool, out operators.Output) error {
+// addPair notes that a pair of a left row and an element has appeared or, with retract, vanished.
+func (j *existenceJoin) addPair(partition int32, key []byte, pair [2][]byte, retract bool, out operators.Output) error {
 	j.counted.Add(partition, key, nil)
 	j.deltas = append(j.deltas, 1)
 	if retract {
@@ -259,14 +259,14 @@ func (j *existenceJoin) offer(partition int32, key []byte, pair [2][]byte, retra
 	if len(j.deltas) < verb.ResultBatch && (j.where == nil || !j.where.full()) {
 		return nil
 	}
-	return j.count(out)
+	return j.applyPairs(out)
 }
 
-// count applies the offered pairs that match to their left rows.
-func (j *existenceJoin) count(out operators.Output) (err error) {
+// applyPairs applies the offered pairs that match to their left rows.
+func (j *existenceJoin) applyPairs(out operators.Output) (err error) {
 	keys, pairs, slots := j.counted.Args()
 	if j.where != nil {
-		if pairs, err = j.where.take(out); err != nil {
+		if pairs, err = j.where.evaluate(out); err != nil {
 			return err
 		}
 	}

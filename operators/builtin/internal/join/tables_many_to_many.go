@@ -14,10 +14,10 @@ import (
 func (j *tablesJoin) applyBoth(out operators.Output) error {
 	// The left side must know which right changes are deferred, so their results are counted beforehand. That
 	// also stores new right keys, without rows, so that a changed left row meets them too.
-	if err := j.untilFull(1, j.measureRight); err != nil {
+	if err := j.applyUntilFull(1, j.measureRight); err != nil {
 		return err
 	}
-	if err := j.untilFull(0, func(k int32, slot statestore.Slot) error { return j.applyRow(0, k, slot, out) }); err != nil {
+	if err := j.applyUntilFull(0, func(k int32, slot statestore.Slot) error { return j.applyRow(0, k, slot, out) }); err != nil {
 		return err
 	}
 	return j.eachChanged(1, 0, func(k int32, slot statestore.Slot) error { return j.applyRow(1, k, slot, out) })
@@ -26,11 +26,11 @@ func (j *tablesJoin) applyBoth(out operators.Output) error {
 // measureRight adds to the burst what a change of the right side does to the stored left rows.
 func (j *tablesJoin) measureRight(k int32, slot statestore.Slot) error {
 	changes := &j.changes[1]
-	key, own := changes.Keys.Key(k), partner{was: j.tables[1].At(0).Blob(slot, 0)}
+	key, own := changes.Keys.Key(k), rowUpdate{was: j.tables[1].At(0).Blob(slot, 0)}
 	_, own.is = changes.Rows(k)
-	j.met = false
+	j.hasMatch = false
 	return j.eachMatch(0, changes.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], func(_ []byte, page *statestore.Table, s statestore.Slot) error {
-		j.meet(own, page.Blob(s, 0))
+		j.addToBurst(own, page.Blob(s, 0))
 		return nil
 	})
 }
@@ -56,11 +56,11 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 	changes := &j.changes[input]
 	others := &j.changes[1-input]
 	key, partition := changes.Keys.Key(k), changes.Keys.Partition[k]
-	on, own := key[:columnar.KeyLen(key, j.onKinds)], partner{was: rows.Blob(slot, 0)}
+	on, own := key[:columnar.KeyLen(key, j.onKinds)], rowUpdate{was: rows.Blob(slot, 0)}
 	own.is = j.newRow(input, k, own.was)
-	j.out.Trace, j.met = j.traces.Get(int64(input), partition, key), false
+	j.out.Trace, j.hasMatch = j.traces.Get(int64(input), partition, key), false
 	err := j.eachMatch(1-input, partition, on, func(key []byte, page *statestore.Table, s statestore.Slot) error {
-		other := partner{page.Blob(s, 0), page.Blob(s, 0)}
+		other := rowUpdate{page.Blob(s, 0), page.Blob(s, 0)}
 		if n := others.Find(columnar.HashKey(key), key); n >= 0 && others.Changed(n) {
 			if input == 1 {
 				return nil
@@ -68,7 +68,7 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 			_, other.is = others.Rows(n)
 		}
 		if input == 0 {
-			j.meet(own, other.is)
+			j.addToBurst(own, other.is)
 		}
 		pair := bySide(input, own, other)
 		return j.emit(pair[0].was, pair[0].is, pair[1], out)
@@ -96,10 +96,10 @@ func (j *tablesJoin) eachMatch(input int, partition int32, on []byte, fn func(ke
 	if input == 1 || rows.Partial() {
 		return j.reader.Each(rows, partition, on, 0, fn)
 	}
-	j.near, err = j.matches.find(j.near[:0], rows, on)
-	for i := 0; i < len(j.near) && err == nil; i++ {
-		j.probe = rows.Key(j.probe[:0], j.near[i])
-		err = fn(j.probe, rows, j.near[i])
+	j.matchSlots, err = j.matches.find(j.matchSlots[:0], rows, on)
+	for i := 0; i < len(j.matchSlots) && err == nil; i++ {
+		j.probe = rows.Key(j.probe[:0], j.matchSlots[i])
+		err = fn(j.probe, rows, j.matchSlots[i])
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (j *tablesJoin) scanBoth(span statestore.Span, out operators.Output) error 
 		for _, l := range slots {
 			j.probe = left.Key(j.probe[:0], l)
 			err := j.eachMatch(1, left.Partition(l), j.probe[:left.Words()[l]], func(_ []byte, right *statestore.Table, r statestore.Slot) error {
-				return j.emit(nil, left.Blob(l, 0), partner{is: right.Blob(r, 0)}, out)
+				return j.emit(nil, left.Blob(l, 0), rowUpdate{is: right.Blob(r, 0)}, out)
 			})
 			if err != nil {
 				return err

@@ -70,7 +70,7 @@ func (x *matchIndex) build(t *statestore.Table) error {
 }
 
 // update notes the change of the row in a slot, before it is stored.
-func (x *matchIndex) update(t *statestore.Table, s statestore.Slot, on []byte, row partner) {
+func (x *matchIndex) update(t *statestore.Table, s statestore.Slot, on []byte, row rowUpdate) {
 	switch {
 	case row.was == nil && row.is != nil:
 		x.add(t, s, on)

@@ -118,7 +118,7 @@ func (j *tablesJoin) replaceUnmatched(input int, before, after []byte, out opera
 	for i, row := range [...][]byte{before, after} {
 		if row != nil && err == nil {
 			rows := bySide(input, row, nil)
-			err = j.pair(rows[0], rows[1], i == 0)
+			err = j.appendResult(rows[0], rows[1], i == 0)
 		}
 	}
 	return err

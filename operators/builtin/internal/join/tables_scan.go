@@ -32,13 +32,13 @@ func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output
 		var err error
 		switch order := bytes.Compare(many.on, single.on); {
 		case many.row != nil && single.row != nil && order == 0:
-			err, matched = j.emit(nil, many.row, partner{is: single.row}, out), true
+			err, matched = j.emit(nil, many.row, rowUpdate{is: single.row}, out), true
 			many.next()
 		case single.row == nil || many.row != nil && order < 0:
-			err = j.emit(nil, many.row, partner{}, out)
+			err = j.emit(nil, many.row, rowUpdate{}, out)
 			many.next()
 		case !matched:
-			err = j.emit(nil, nil, partner{is: single.row}, out)
+			err = j.emit(nil, nil, rowUpdate{is: single.row}, out)
 			single.next()
 		default:
 			matched = false
@@ -74,7 +74,7 @@ func (j *existenceJoin) scan(span statestore.Span, out operators.Output) error {
 type sideReader struct {
 	statestore.Cursor
 	on, row []byte            // of the current row; row is nil after the last, or after an error
-	left    []statestore.Slot // the rest of the page
+	rest    []statestore.Slot // the rest of the page
 }
 
 func (r *sideReader) open(t *statestore.Table, span statestore.Span) {
@@ -83,13 +83,13 @@ func (r *sideReader) open(t *statestore.Table, span statestore.Span) {
 }
 
 func (r *sideReader) next() {
-	for r.row = nil; len(r.left) == 0; r.left = r.Slots {
+	for r.row = nil; len(r.rest) == 0; r.rest = r.Slots {
 		if !r.Next() {
 			return
 		}
 	}
-	s := r.left[0]
+	s := r.rest[0]
 	r.on = r.Page.Key(r.on[:0], s)[:r.Page.Words()[s]]
 	r.row = r.Page.Blob(s, 0)
-	r.left = r.left[1:]
+	r.rest = r.rest[1:]
 }

@@ -13,7 +13,7 @@ type rowChanges struct {
 // rowChange holds the arguments of tablesJoin.emit.
 type rowChange struct {
 	before, after, trace []byte
-	partner
+	rowUpdate
 }
 
 // clone copies bytes, which may be nil.
@@ -27,12 +27,12 @@ func (w *rowChanges) clone(b []byte) []byte {
 }
 
 // emit retracts a many-side row's old result and emits its new one. Call flush after the last.
-func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output) error {
+func (j *tablesJoin) emit(before, after []byte, p rowUpdate, out operators.Output) error {
 	w := j.unchecked
 	if w == nil {
 		return j.emitChecked(before, after, p, out)
 	}
-	w.list = append(w.list, rowChange{w.clone(before), w.clone(after), w.clone(j.out.Trace), partner{w.clone(p.was), w.clone(p.is)}})
+	w.list = append(w.list, rowChange{w.clone(before), w.clone(after), w.clone(j.out.Trace), rowUpdate{w.clone(p.was), w.clone(p.is)}})
 	for i, pair := range [...][2][]byte{{before, p.was}, {after, p.is}} {
 		if pair[0] != nil && pair[1] != nil {
 			if err := w.pairs.add(bySide(j.many, pair[0], pair[1]), i == 0 || j.scanning); err != nil {
@@ -49,7 +49,7 @@ func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output)
 // check emits the changes that wait for the condition.
 func (j *tablesJoin) check(out operators.Output) error {
 	w, trace := j.unchecked, j.out.Trace
-	passed, err := w.pairs.take(out)
+	passed, err := w.pairs.evaluate(out)
 	pair := int32(-1)
 	matching := func(many, single []byte) []byte {
 		if many == nil || single == nil {
@@ -64,7 +64,7 @@ func (j *tablesJoin) check(out operators.Output) error {
 	for i := 0; i < len(w.list) && err == nil; i++ {
 		c := w.list[i]
 		j.out.Trace = c.trace
-		err = j.emitChecked(c.before, c.after, partner{matching(c.before, c.was), matching(c.after, c.is)}, out)
+		err = j.emitChecked(c.before, c.after, rowUpdate{matching(c.before, c.was), matching(c.after, c.is)}, out)
 	}
 	w.list = w.list[:0]
 	w.data = w.data[:0]

@@ -50,7 +50,7 @@ type clockFilter struct {
 	verb.NoHooks
 	*clockPlan
 	view    *statestore.View
-	store   numbered   // its rows hold a timedRow each; a table with a key has no use for its IDs
+	store   rowIDTable // its rows hold a timedRow each; a table with a key has no use for its IDs
 	changes NetChanges // of such a table
 	indexes []*clockIndex
 	now     int64
@@ -80,29 +80,29 @@ func (r timedRow) value(bound int) int64 {
 
 func (r timedRow) columns() []byte { return r[1+int(r[0])*timeBytes:] }
 
-// judgedRow is a row with its status. The zero value is no row.
-type judgedRow struct {
+// statusRow is a row with its status. The zero value is no row.
+type statusRow struct {
 	timedRow
 	status uint64
 }
 
-func judgedAt(t *statestore.Table, s statestore.Slot) judgedRow {
-	return judgedRow{t.Blob(s, 0), t.Words()[s+statusWord]}
+func statusRowAt(t *statestore.Table, s statestore.Slot) statusRow {
+	return statusRow{t.Blob(s, 0), t.Words()[s+statusWord]}
 }
 
-func (r judgedRow) shown() bool { return r.status&shownBit != 0 }
+func (r statusRow) shown() bool { return r.status&shownBit != 0 }
 
-func (r judgedRow) place(bound int) place {
+func (r statusRow) entry(bound int) indexEntry {
 	if s := side(r.status>>(bound*sideBits)) % (1 << sideBits); s != passedForGood {
-		return place{s, r.value(bound)}
+		return indexEntry{s, r.value(bound)}
 	}
-	return place{}
+	return indexEntry{}
 }
 
 func newClockFilter(p *clockPlan) *clockFilter {
 	f := &clockFilter{clockPlan: p, columns: verb.AllColumns(p.output), out: NewChanges(p.output)}
 	f.condition, f.evaluator = p.others.New(), verb.NewEvaluator(p.values())
-	f.store.early = map[string]int{}
+	f.store.earlyRetractions = map[string]int{}
 	if p.numbered {
 		f.columns = f.columns[:len(f.columns)-1]
 	}
@@ -130,7 +130,7 @@ func (f *clockFilter) Process(_ int, b *columnar.Batch, out operators.Output) er
 		return f.store.traces.Add(ThisEpoch, b, b.Keys, nil)
 	}
 	// Most rows of a backlog end here. If such a row is still stored, the clock removes it without its retraction.
-	rows := slices.DeleteFunc(b.Sel, func(i int32) bool { return f.judge(f.timed.Key(i)).timedRow == nil })
+	rows := slices.DeleteFunc(b.Sel, func(i int32) bool { return f.withStatus(f.timed.Key(i)).timedRow == nil })
 	return f.store.applyAll(b, rows, &f.timed)
 }
 
@@ -166,20 +166,20 @@ func (f *clockFilter) evaluate(b *columnar.Batch, out operators.Output) (*column
 	return b, nil
 }
 
-// judge returns a row with its present status, or no row if it can never be shown again.
-func (f *clockFilter) judge(r timedRow) judgedRow {
+// withStatus returns a row with its present status, or no row if it can never be shown again.
+func (f *clockFilter) withStatus(r timedRow) statusRow {
 	status := uint64(shownBit)
 	for i, x := range f.indexes {
 		s := x.sideOf(r.value(i))
 		if s == passedForGood && !x.Enters {
-			return judgedRow{}
+			return statusRow{}
 		}
 		if x.Enters == (s == notPassed) {
 			status &^= shownBit
 		}
 		status |= uint64(s) << (i * sideBits)
 	}
-	return judgedRow{r, status}
+	return statusRow{r, status}
 }
 
 // SetClock implements operators.ClockReader.
@@ -199,8 +199,8 @@ func (f *clockFilter) HoldTable(held bool) {
 	f.held = held && (f.ofStream || slices.ContainsFunc(f.indexes, func(x *clockIndex) bool { return x.Enters }))
 }
 
-// keptOut returns the status of a row that would be shown, as if it had failed the first bound.
-func (f *clockFilter) keptOut(status uint64) uint64 {
+// heldBackStatus returns the status of a row that would be shown, as if it had failed the first bound.
+func (f *clockFilter) heldBackStatus(status uint64) uint64 {
 	failed := passed
 	if f.indexes[0].Enters {
 		failed = notPassed
@@ -222,7 +222,7 @@ func (f *clockFilter) NextChange() int64 {
 // FlushEpoch implements operators.EpochFlusher. If the cutoffs have crossed many rows, it takes several epochs.
 func (f *clockFilter) FlushEpoch(out operators.Output) error {
 	defer f.store.traces.Drop(ThisEpoch)
-	clear(f.store.early) // their rows have left
+	clear(f.store.earlyRetractions) // their rows have left
 	if err := f.storeChanges(); err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func (f *clockFilter) storeChanges() error {
 	f.keys.Reset()
 	f.sel = slices.DeleteFunc(f.changes.AppendChanged(f.sel[:0]), func(k int32) bool {
 		old, now := f.changes.Rows(k)
-		leaves := now == nil || f.judge(now).timedRow == nil
+		leaves := now == nil || f.withStatus(now).timedRow == nil
 		if leaves && old != nil {
 			f.keys.Add(f.changes.Keys.Partition[k], f.changes.Keys.Key(k), nil)
 		}
@@ -311,14 +311,14 @@ func (f *clockFilter) emitChanged(out operators.Output) error {
 	before, changed := rows.Changed(f.changed[:0])
 	f.changed, f.gone = changed, f.gone[:0]
 	for _, c := range changed {
-		var was, is judgedRow
+		var was, is statusRow
 		if c.WasLive {
-			was = judgedAt(before, c.Was)
+			was = statusRowAt(before, c.Was)
 		}
 		if c.IsLive {
-			is = f.judge(rows.Blob(c.Is, 0))
+			is = f.withStatus(rows.Blob(c.Is, 0))
 			if f.held && is.shown() && !was.shown() {
-				is.status = f.keptOut(is.status)
+				is.status = f.heldBackStatus(is.status)
 			}
 			rows.Words()[c.Is+statusWord] = is.status
 		}
@@ -327,7 +327,7 @@ func (f *clockFilter) emitChanged(out operators.Output) error {
 		}
 		f.key, f.out.Trace = rows.Key(f.key[:0], c.Is), f.store.traces.Of(ThisEpoch, rows, c.Is)
 		for i, x := range f.indexes {
-			x.move(rows.Partition(c.Is), f.key, was.place(i), is.place(i))
+			x.move(rows.Partition(c.Is), f.key, was.entry(i), is.entry(i))
 		}
 		if was.shown() == is.shown() && bytes.Equal(was.timedRow, is.timedRow) {
 			continue
@@ -345,7 +345,7 @@ func (f *clockFilter) emitChanged(out operators.Output) error {
 }
 
 // emit appends a row to the output if it is shown; f.key is its key.
-func (f *clockFilter) emit(r judgedRow, retract bool) error {
+func (f *clockFilter) emit(r statusRow, retract bool) error {
 	if !r.shown() {
 		return nil
 	}

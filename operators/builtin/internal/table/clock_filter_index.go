@@ -132,14 +132,14 @@ func (x *clockIndex) valueIn(page *statestore.Table, entry statestore.Slot) int6
 	return columnar.FromOrderedInt64(binary.BigEndian.Uint64(x.key))
 }
 
-// place is where a row has its entry. The zero value means that it has none.
-type place struct {
+// indexEntry is where a row has its entry. The zero value means that it has none.
+type indexEntry struct {
 	side  side
 	value int64
 }
 
 // move replaces the entry of a row with the next write.
-func (x *clockIndex) move(partition int32, key []byte, from, to place) {
+func (x *clockIndex) move(partition int32, key []byte, from, to indexEntry) {
 	if from == to {
 		return
 	}

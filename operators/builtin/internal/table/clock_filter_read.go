@@ -32,7 +32,7 @@ func (f *clockFilter) scan(span statestore.Span, asInput bool, out operators.Out
 	f.out.Trace = nil
 	return EachPage(f.store.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
 		for _, s := range slots {
-			r := judgedAt(page, s)
+			r := statusRowAt(page, s)
 			f.key = page.Key(f.key[:0], s)
 			if asInput {
 				f.key, r.status = AppendID(f.key[:0], RowHash(r.columns())), shownBit

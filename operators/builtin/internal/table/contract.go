@@ -34,13 +34,13 @@ var (
 
 	_ operators.EpochFlusher = (*gather)(nil)
 
-	_ operators.EpochFlusher = (*numbered)(nil)
-	_ operators.KeyReader    = (*numbered)(nil)
-	_ operators.TableScanner = (*numbered)(nil)
-	_ operator.Lister        = (*numbered)(nil)
-	_ operator.Retractor     = (*numbered)(nil)
+	_ operators.EpochFlusher = (*rowIDTable)(nil)
+	_ operators.KeyReader    = (*rowIDTable)(nil)
+	_ operators.TableScanner = (*rowIDTable)(nil)
+	_ operator.Lister        = (*rowIDTable)(nil)
+	_ operator.Retractor     = (*rowIDTable)(nil)
 
-	_ operators.TableScanner = (*numberer)(nil)
+	_ operators.TableScanner = (*rowIDAssigner)(nil)
 
 	_ operators.Completer    = (*rekeyed)(nil)
 	_ operators.EpochFlusher = (*rekeyed)(nil)

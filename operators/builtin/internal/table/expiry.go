@@ -208,7 +208,7 @@ func (e *Expiry) Watermark(t int64, out operators.Output) error {
 		return nil
 	}
 	if t != columnar.MaxTime {
-		if err := e.times.adopt(t); err != nil {
+		if err := e.times.backfill(t); err != nil {
 			return err
 		}
 	}
@@ -308,7 +308,7 @@ func (e *Expiry) Flush(out operators.Output) error {
 	}
 	e.times.visited = 0
 	if e.after == 0 {
-		if err := e.retire(out); err != nil && err != operators.ErrUnfinished {
+		if err := e.removeLeftoverState(out); err != nil && err != operators.ErrUnfinished {
 			return err
 		}
 	}
@@ -321,8 +321,8 @@ func (e *Expiry) Flush(out operators.Output) error {
 	return e.doubtful.rows.Flush()
 }
 
-// retire applies the rows that a version with `expire` has left waiting, and drops the rest of its state.
-func (e *Expiry) retire(out operators.Output) error {
+// removeLeftoverState applies the rows that a version with `expire` has left waiting, and drops the rest of its state.
+func (e *Expiry) removeLeftoverState(out operators.Output) error {
 	if err := e.release(columnar.MaxTime, func(b *columnar.Batch, _ []int64) error { return e.owner.Apply(b, out) }); err != nil {
 		return err
 	}

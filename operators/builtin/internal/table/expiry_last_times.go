@@ -25,8 +25,8 @@ type lastTimes struct {
 	earliest  int64 // no entry of due is earlier
 	visited   int   // entries of due, in this epoch
 
-	begun, adopting bool
-	adoption        walk
+	begun, backfilling bool
+	backfillWalk       keyWalk
 
 	cursor              statestore.Cursor
 	keys, entries, gone statekey.Builder
@@ -77,12 +77,12 @@ func (l *lastTimes) begin() error {
 		if err != nil {
 			return err
 		}
-		l.adopting = l.adopting || !bytes.Equal(progress, []byte{allKeys})
+		l.backfilling = l.backfilling || !bytes.Equal(progress, []byte{allKeys})
 	}
-	if !l.adopting {
+	if !l.backfilling {
 		return nil
 	}
-	if l.adopting = l.owner.Keys().Estimate() > 0 || l.owner.Keys().Partial(); l.adopting {
+	if l.backfilling = l.owner.Keys().Estimate() > 0 || l.owner.Keys().Partial(); l.backfilling {
 		return l.record(someKeys)
 	}
 	return l.record(allKeys)
@@ -97,13 +97,13 @@ func (l *lastTimes) record(progress byte) error {
 	return nil
 }
 
-// adopt gives the time t to the owner's keys that have none. It can return operators.ErrUnfinished.
-func (l *lastTimes) adopt(t int64) error {
-	if err := l.begin(); err != nil || !l.adopting {
+// backfill gives the time t to the owner's keys that have none. It can return operators.ErrUnfinished.
+func (l *lastTimes) backfill(t int64) error {
+	if err := l.begin(); err != nil || !l.backfilling {
 		return err
 	}
 	times := slices.Repeat([]int64{t}, pageRows)
-	err := l.adoption.step(l.view, l.owner.Keys(), nil, func(page *statestore.Table, slots []statestore.Slot) error {
+	err := l.backfillWalk.step(l.view, l.owner.Keys(), nil, func(page *statestore.Table, slots []statestore.Slot) error {
 		for part := range slices.Chunk(slots, pageRows) {
 			l.collect(page, part, 0)
 			_, rows, _ := l.keys.Args()
@@ -116,7 +116,7 @@ func (l *lastTimes) adopt(t int64) error {
 	if err != nil {
 		return err
 	}
-	l.adopting = false
+	l.backfilling = false
 	return l.record(allKeys)
 }
 
@@ -146,14 +146,14 @@ func (l *lastTimes) upsert(keys *columnar.Keys, rows []int32, at []int64) (_ []s
 	for _, j := range l.fresh {
 		i := rows[j]
 		l.last.At(0).Words()[l.slots[j]] = uint64(at[i])
-		l.enter(keys.Partition[i], at[i], keys.Key(i))
+		l.addDueEntry(keys.Partition[i], at[i], keys.Key(i))
 	}
 	_, err = l.entries.Upsert(l.due.At(0))
 	return l.slots, err
 }
 
-// enter adds an entry for due to l.entries.
-func (l *lastTimes) enter(partition int32, t int64, key []byte) {
+// addDueEntry adds an entry for due to l.entries.
+func (l *lastTimes) addDueEntry(partition int32, t int64, key []byte) {
 	var prefix [timeBytes]byte
 	binary.BigEndian.PutUint64(prefix[:], columnar.OrderedInt64(t))
 	l.entries.Add(partition, prefix[:], key)
@@ -176,7 +176,7 @@ func (l *lastTimes) expire(cutoff int64) error {
 	}
 	c, due := &l.cursor, l.due.At(0)
 	for c.Open(due, statestore.Span{Partition: statestore.AllPartitions, From: timeKey(l.earliest), To: timeKey(cutoff + 1)}); c.Next(); {
-		if err := l.visit(c.Page, c.Slots, cutoff); err != nil {
+		if err := l.expireEntries(c.Page, c.Slots, cutoff); err != nil {
 			return err
 		}
 		// Retractions follow only at the end of the epoch, so the size of the transaction cannot end the step.
@@ -202,8 +202,8 @@ func (l *lastTimes) timeIn(page *statestore.Table, s statestore.Slot) int64 {
 	return columnar.FromOrderedInt64(binary.BigEndian.Uint64(l.key))
 }
 
-// visit removes some entries of due, and deletes their keys or enters them anew.
-func (l *lastTimes) visit(page *statestore.Table, entries []statestore.Slot, cutoff int64) error {
+// expireEntries removes some entries of due, and deletes their keys or enters them anew.
+func (l *lastTimes) expireEntries(page *statestore.Table, entries []statestore.Slot, cutoff int64) error {
 	l.collect(page, entries, timeBytes)
 	_, rows, _ := l.keys.Args()
 	slots, err := l.fetch(&l.keys.Keys, rows)
@@ -215,7 +215,7 @@ func (l *lastTimes) visit(page *statestore.Table, entries []statestore.Slot, cut
 	for i, s := range slots {
 		partition, key := l.keys.Partition[i], l.keys.Key(int32(i))
 		if t := l.of(s); t > cutoff {
-			l.enter(partition, t, key)
+			l.addDueEntry(partition, t, key)
 			continue
 		}
 		l.gone.Add(partition, key, nil)

@@ -65,7 +65,7 @@ func (k *IdleKeys) Expire(t int64) error {
 	if k.after == 0 || t == columnar.MaxTime || t < columnar.MinTime/4 {
 		return nil
 	}
-	if err := k.times.adopt(t); err != nil {
+	if err := k.times.backfill(t); err != nil {
 		return err
 	}
 	return k.times.expire(verb.Cutoff(t, k.after))

@@ -28,12 +28,12 @@ import (
 // passes the delete or, with `order`, until the key expires.
 type Latest struct {
 	verb.NoHooks
-	keyIndexes []int
-	others     []int // columns that are not in the key
-	eval       *verb.Evaluator
-	order      int // index of the program; -1 for none
-	remove     int
-	layout     string // of the table operator
+	keyIndexes   []int
+	valueColumns []int // columns that are not in the key
+	eval         *verb.Evaluator
+	order        int // index of the program; -1 for none
+	remove       int
+	layout       string // of the table operator
 
 	view     *statestore.View
 	state    *statestore.Tables // one table, the rows by key
@@ -52,7 +52,7 @@ type Latest struct {
 	changed  []statestore.Changed
 	snapshot snapshot // in progress, for a source that is read in full
 
-	truncating walk
+	truncating keyWalk
 	silent     bool                       // see Silence
 	unread     map[int]*columnar.Constant // nulls, by column; see narrow
 
@@ -63,7 +63,7 @@ type Latest struct {
 	expires ExpiryPlan
 	expiry  *Expiry // nil if no key expires
 
-	keyColumns, otherColumns []*columnar.Buffer // of out
+	keyBuffers, valueBuffers []*columnar.Buffer // of out
 }
 
 // The state of a key.
@@ -93,12 +93,12 @@ func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, ord
 		l.omitted.read = append(l.omitted.read, p.Columns()...)
 	}
 	for _, c := range key {
-		l.keyColumns = append(l.keyColumns, l.out.Cols[c])
+		l.keyBuffers = append(l.keyBuffers, l.out.Cols[c])
 	}
 	for c := range schema.Columns {
 		if !slices.Contains(key, c) {
-			l.others = append(l.others, c)
-			l.otherColumns = append(l.otherColumns, l.out.Cols[c])
+			l.valueColumns = append(l.valueColumns, c)
+			l.valueBuffers = append(l.valueBuffers, l.out.Cols[c])
 		}
 	}
 	return l
@@ -129,7 +129,7 @@ func (l *Latest) evaluate(b *columnar.Batch, out operators.Output) (sel []int32,
 	if err != nil || len(sel) == 0 {
 		return nil, nil, err
 	}
-	l.values.Of(b.Select(sel), l.others)
+	l.values.Of(b.Select(sel), l.valueColumns)
 	if l.order >= 0 {
 		l.ranks.Of(&columnar.Batch{Cols: []arrow.Array{computed[l.order]}, Rows: b.Rows, Sel: sel}, []int{0})
 	}
@@ -171,7 +171,7 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	}
 	l.rows = l.state.At(0)
 	if b.Pos != nil && b.Pos.Reading != 0 {
-		return explainSnapshot(l.read(b, sel))
+		return explainSnapshot(l.stageSnapshot(b, sel))
 	}
 	l.slots = slices.Grow(l.slots[:0], len(sel))
 	slots := l.slots[:len(sel)]
@@ -182,7 +182,7 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	l.deleted = l.deleted[:0]
 	traced := !l.everyVersion && (b.Traces != nil || l.traces.Has(ThisEpoch))
 	// Later rows tend to win. Where the order of offers does not matter, they go first, and the others are never copied.
-	backward := !next.byArrival && !traced && !l.everyVersion && len(b.Unchanged) == 0 && len(l.others) > 0
+	backward := !next.byArrival && !traced && !l.everyVersion && len(b.Unchanged) == 0 && len(l.valueColumns) > 0
 	for j := range sel {
 		if j%statestore.PrefetchRows == 0 {
 			from, to := j, min(j+statestore.PrefetchRows, len(sel))
@@ -330,10 +330,10 @@ func (l *Latest) emit(t *statestore.Table, s statestore.Slot, retract bool) erro
 func (l *Latest) emitValues(values []byte, retract bool) error {
 	l.out.Begin(retract)
 	l.out.Bytes += len(l.key) + len(values)
-	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
+	if err := columnar.DecodeKey(l.key, l.keyBuffers); err != nil {
 		return err
 	}
-	return columnar.DecodeKey(values, l.otherColumns)
+	return columnar.DecodeKey(values, l.valueBuffers)
 }
 
 // Watermark drops the keys that have expired and the tombstones that no future row can precede, except

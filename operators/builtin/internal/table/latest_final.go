@@ -22,12 +22,12 @@ func storeOnlyRead(reads []string, create func() *Latest) func(*operators.Plan, 
 
 // narrow makes a new table silent, and store only some columns.
 func (l *Latest) narrow(names []string) {
-	others := l.others
-	l.others, l.otherColumns = nil, nil
+	others := l.valueColumns
+	l.valueColumns, l.valueBuffers = nil, nil
 	l.silent, l.unread = true, map[int]*columnar.Constant{}
 	for _, c := range others {
 		if column := l.out.schema.Columns[c]; slices.Contains(names, column.Name) {
-			l.others, l.otherColumns = append(l.others, c), append(l.otherColumns, l.out.Cols[c])
+			l.valueColumns, l.valueBuffers = append(l.valueColumns, c), append(l.valueBuffers, l.out.Cols[c])
 		} else {
 			l.unread[c] = columnar.NewConstant(column.Type, (*columnar.Buffer).AppendNull)
 		}

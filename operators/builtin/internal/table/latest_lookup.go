@@ -45,7 +45,7 @@ func (l *Latest) ApplyComputed(b *columnar.Batch) error {
 	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), l.sel, l.slots); err != nil {
 		return err
 	}
-	l.values.Of(b, l.others)
+	l.values.Of(b, l.valueColumns)
 	words := l.rows.Words()
 	for j, i := range l.sel {
 		s, row := l.slots[j], l.values.Key(i)

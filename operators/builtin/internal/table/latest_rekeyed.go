@@ -31,15 +31,15 @@ type rekeyed struct {
 	value []byte
 }
 
-// heldSpace holds the input table's rows: the key, then the order value and the row,
+// elementsSpace holds the input table's rows: the key, then the order value and the row,
 // inverted so that the greatest sorts first.
-const heldSpace = 2
+const elementsSpace = 2
 
 // The state of an element.
 const (
-	heldRows = iota // the row count
-	heldKind        // holdsRow or isDeleted
-	heldWords
+	elementCount = iota // the row count
+	elementKind         // holdsRow or isDeleted
+	elementWords
 )
 
 func newRekeyed(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *rekeyed {
@@ -56,7 +56,7 @@ func newRekeyed(schema *columnar.Schema, key []int, programs []*expr.Program, or
 func (r *rekeyed) Open(ctx *operators.Context) error {
 	err := r.Latest.Open(ctx)
 	if err == nil {
-		r.elements, err = ctx.State.Paged(heldSpace, statestore.Layout{Words: heldWords})
+		r.elements, err = ctx.State.Paged(elementsSpace, statestore.Layout{Words: elementWords})
 	}
 	return err
 }
@@ -83,15 +83,15 @@ func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error 
 	}
 	words := elements.Words()
 	for j, i := range sel {
-		w := words[slots[j]:][:heldWords]
-		w[heldKind] = holdsRow
+		w := words[slots[j]:][:elementWords]
+		w[elementKind] = holdsRow
 		if remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
-			w[heldKind] = isDeleted
+			w[elementKind] = isDeleted
 		}
 		if b.Back != nil && b.Back[i] {
-			w[heldRows]--
+			w[elementCount]--
 		} else {
-			w[heldRows]++
+			w[elementCount]++
 		}
 	}
 	return r.traces.Add(ThisEpoch, b, b.Keys, sel)
@@ -114,8 +114,8 @@ func (r *rekeyed) FlushEpoch(out operators.Output) error {
 		if !c.IsLive {
 			continue
 		}
-		r.NoteCount(elements.Words()[c.Is+heldRows])
-		if elements.Words()[c.Is+heldRows] == 0 {
+		r.NoteCount(elements.Words()[c.Is+elementCount])
+		if elements.Words()[c.Is+elementCount] == 0 {
 			if err := elements.Remove(c.Is); err != nil {
 				return err
 			}
@@ -153,7 +153,7 @@ func (r *rekeyed) choose(elements *statestore.Table, s statestore.Slot) (err err
 	if r.first, err = elements.FetchRange(span, r.first[:0]); err != nil {
 		return err
 	}
-	if len(r.first) == 0 || elements.Words()[r.first[0]+heldKind] != holdsRow {
+	if len(r.first) == 0 || elements.Words()[r.first[0]+elementKind] != holdsRow {
 		r.rows.Words()[s+latestKind] = isDeleted
 		return r.rows.SetBlob(s, latestValues, nil)
 	}

@@ -50,8 +50,8 @@ func (r *snapshot) discard() {
 	*r = snapshot{}
 }
 
-// read stages rows of a snapshot.
-func (l *Latest) read(b *columnar.Batch, sel []int32) error {
+// stageSnapshot stages rows of a snapshot.
+func (l *Latest) stageSnapshot(b *columnar.Batch, sel []int32) error {
 	r, keys := &l.snapshot, (*statestore.Keys)(b.Keys)
 	if err := r.begin(l.view, b.Pos.Reading); err != nil {
 		return err
@@ -79,12 +79,12 @@ func (l *Latest) read(b *columnar.Batch, sel []int32) error {
 }
 
 // Complete implements operators.Completer: it replaces the table with the snapshot.
-func (l *Latest) Complete(number int64) error { return l.apply(number, true) }
+func (l *Latest) Complete(number int64) error { return l.applySnapshot(number, true) }
 
 // Merge implements operators.Merger.
-func (l *Latest) Merge(number int64) error { return l.apply(number, false) }
+func (l *Latest) Merge(number int64) error { return l.applySnapshot(number, false) }
 
-func (l *Latest) apply(number int64, whole bool) error {
+func (l *Latest) applySnapshot(number int64, whole bool) error {
 	defer l.snapshot.discard()
 	if err := l.snapshot.begin(l.view, number); err != nil { // this task may have received none of its rows
 		return err

@@ -69,9 +69,9 @@ func (d *tombstones) expire(rows *statestore.Tables, t int64) error {
 		var err error
 		if list := d.lists.At(end); !list.Partial() && list.Len() <= maxUnpaged {
 			d.slots = list.Slots(d.slots[:0])
-			err = d.forget(rows.At(0), list, d.slots, end)
+			err = d.removeListed(rows.At(0), list, d.slots, end)
 		} else {
-			err = d.forgetInSteps(rows.At(0), list, end)
+			err = d.removeListedInSteps(rows.At(0), list, end)
 		}
 		if err != nil {
 			return err
@@ -84,13 +84,13 @@ func (d *tombstones) expire(rows *statestore.Tables, t int64) error {
 // maxUnpaged is the longest list that expires at once, which spares sorting it.
 const maxUnpaged = 16 * pageRows
 
-func (d *tombstones) forgetInSteps(rows, list *statestore.Table, end int64) (err error) {
+func (d *tombstones) removeListedInSteps(rows, list *statestore.Table, end int64) (err error) {
 	if end != d.expiring {
 		d.expiring, d.from = end, nil
 	}
 	c := &d.cursor
 	for c.Open(list, statestore.Span{Partition: statestore.AllPartitions, From: d.from}); c.Next(); {
-		if err := d.forget(rows, c.Page, c.Slots, end); err != nil {
+		if err := d.removeListed(rows, c.Page, c.Slots, end); err != nil {
 			return err
 		}
 		if d.slots, err = upsertFrom(list, c.Page, c.Slots, d.slots); err != nil {
@@ -107,8 +107,8 @@ func (d *tombstones) forgetInSteps(rows, list *statestore.Table, end int64) (err
 	return c.Err()
 }
 
-// forget removes from rows the listed keys that still have a tombstone from before end.
-func (d *tombstones) forget(rows, list *statestore.Table, listed []statestore.Slot, end int64) error {
+// removeListed removes from rows the listed keys that still have a tombstone from before end.
+func (d *tombstones) removeListed(rows, list *statestore.Table, listed []statestore.Slot, end int64) error {
 	d.keys.Reset()
 	for _, s := range listed {
 		d.key = list.Key(d.key[:0], s)

@@ -53,7 +53,7 @@ func (l *Latest) completeRow(b *columnar.Batch, i int32, s statestore.Slot, next
 		return true
 	}
 	var err error
-	next.values, err = l.omitted.complete(b, i, l.others, next.values, l.rows.Blob(s, latestValues), l.rows.Words()[s+latestKind] == holdsRow)
+	next.values, err = l.omitted.complete(b, i, l.valueColumns, next.values, l.rows.Blob(s, latestValues), l.rows.Words()[s+latestKind] == holdsRow)
 	if err != nil {
 		out.RowError(b, i, err)
 	}

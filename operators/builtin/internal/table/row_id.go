@@ -70,9 +70,9 @@ func planNumbered(c *verb.Reader, in operators.PlanInput) (*operators.Plan, erro
 		Class: operators.Convergent, Key: [][]string{key},
 		StateVersion: tableStateVersion, StateLayout: numberedLayout(output, ofTable),
 		Keeps: "every row", KeepsTraces: true,
-		New: func() (operators.Operator, error) { return newNumbered(output, ofTable), nil },
+		New: func() (operators.Operator, error) { return newRowIDTable(output, ofTable), nil },
 		Final: func(p *operators.Plan, _ []string) {
-			p.New = func() (operators.Operator, error) { return &numberer{}, nil }
+			p.New = func() (operators.Operator, error) { return &rowIDAssigner{}, nil }
 		},
 	}, nil
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// numberer is the operators.Plan.Final of numbered. No row is retracted or read again, so it passes each on at
+// rowIDAssigner is the operators.Plan.Final of numbered. No row is retracted or read again, so it passes each on at
 // once, and stores only the IDs.
-type numberer struct {
+type rowIDAssigner struct {
 	verb.NoHooks
 	taken      *statestore.Tables // ID -> 1 + the last ID that a row with this hash has got
 	partitions int32
@@ -27,13 +27,13 @@ type numberer struct {
 	key   []byte
 }
 
-func (n *numberer) Open(ctx *operators.Context) (err error) {
+func (n *rowIDAssigner) Open(ctx *operators.Context) (err error) {
 	n.partitions = ctx.State.StatePartitions()
 	n.taken, err = ctx.State.Paged(0, statestore.Layout{Words: 1})
 	return err
 }
 
-func (n *numberer) Process(_ int, b *columnar.Batch, out operators.Output) (err error) {
+func (n *rowIDAssigner) Process(_ int, b *columnar.Batch, out operators.Output) (err error) {
 	taken, last := n.taken.At(0), len(b.Cols)-1
 	n.rows = slices.AppendSeq(n.rows[:0], b.Selected())
 	n.slots = slices.Grow(n.slots[:0], len(n.rows))[:len(n.rows)]
@@ -59,7 +59,7 @@ func (n *numberer) Process(_ int, b *columnar.Batch, out operators.Output) (err 
 }
 
 // ScanTable implements operators.TableScanner. All rows have been emitted.
-func (n *numberer) ScanTable(operators.Output) error {
+func (n *rowIDAssigner) ScanTable(operators.Output) error {
 	n.taken.Drop(0)
 	return nil
 }

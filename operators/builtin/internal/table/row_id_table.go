@@ -19,20 +19,20 @@ const noID = ^uint64(0)
 
 var numberedRowLayout = statestore.Layout{Words: 2, Blobs: 1}
 
-// numbered runs a table with row_id. A row's ID is its hash or, if that is taken, the next free one; see nextID.
+// rowIDTable runs a table with row_id. A row's ID is its hash or, if that is taken, the next free one; see nextID.
 // The copies of a row form a stack, and a retraction removes the top. So the IDs depend only on the present
 // rows, unless different rows compete for one.
 //
 //	rows  ID  -> the ID of the copy below, or noID; the row
 //	tops  row -> the ID of its top copy; absent if that is its hash
-type numbered struct {
+type rowIDTable struct {
 	verb.NoHooks
 	operator.Strays
-	ofTable    bool
-	columns    []int // without the ID
-	partitions int32
-	rows, tops *statestore.Tables
-	early      map[string]int // the epoch's retractions whose rows have yet to arrive
+	ofTable          bool
+	columns          []int // without the ID
+	partitions       int32
+	rows, tops       *statestore.Tables
+	earlyRetractions map[string]int // the epoch's retractions whose rows have yet to arrive
 
 	values  Encoded
 	sel     []int32
@@ -51,11 +51,11 @@ type hashedRow struct {
 	values, trace []byte
 }
 
-func newNumbered(output *columnar.Schema, ofTable bool) *numbered {
-	return &numbered{ofTable: ofTable, columns: verb.AllColumns(output)[:len(output.Columns)-1], early: map[string]int{}, out: NewChanges(output)}
+func newRowIDTable(output *columnar.Schema, ofTable bool) *rowIDTable {
+	return &rowIDTable{ofTable: ofTable, columns: verb.AllColumns(output)[:len(output.Columns)-1], earlyRetractions: map[string]int{}, out: NewChanges(output)}
 }
 
-func (n *numbered) Open(ctx *operators.Context) error {
+func (n *rowIDTable) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("table: opened without state")
 	}
@@ -63,7 +63,7 @@ func (n *numbered) Open(ctx *operators.Context) error {
 }
 
 // open opens the state. The rows can have further words.
-func (n *numbered) open(v *statestore.View, rows statestore.Layout) (err error) {
+func (n *rowIDTable) open(v *statestore.View, rows statestore.Layout) (err error) {
 	n.partitions = v.StatePartitions()
 	if n.rows, err = v.Paged(0, rows); err != nil {
 		return err
@@ -72,14 +72,14 @@ func (n *numbered) open(v *statestore.View, rows statestore.Layout) (err error) 
 	return cmp.Or(err, n.traces.Open(v))
 }
 
-func (n *numbered) Process(_ int, b *columnar.Batch, _ operators.Output) error {
+func (n *rowIDTable) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	n.values.Of(b, n.columns)
 	n.sel = slices.AppendSeq(n.sel[:0], b.Selected())
 	return n.applyAll(b, n.sel, &n.values.Keys)
 }
 
 // applyAll adds or retracts some rows of a batch, which are stored as the given values.
-func (n *numbered) applyAll(b *columnar.Batch, rows []int32, values *columnar.Keys) error {
+func (n *rowIDTable) applyAll(b *columnar.Batch, rows []int32, values *columnar.Keys) error {
 	n.slots = slices.Grow(n.slots[:0], len(rows))[:len(rows)]
 	// The disk is read much faster for a batch than for each row.
 	if err := n.rows.At(0).Fetch((*statestore.Keys)(b.Keys), rows, n.slots); err != nil {
@@ -95,7 +95,7 @@ func (n *numbered) applyAll(b *columnar.Batch, rows []int32, values *columnar.Ke
 	return nil
 }
 
-func (n *numbered) apply(r hashedRow, retract bool) error {
+func (n *rowIDTable) apply(r hashedRow, retract bool) error {
 	top, err := n.top(r)
 	switch {
 	case err != nil:
@@ -103,9 +103,9 @@ func (n *numbered) apply(r hashedRow, retract bool) error {
 	case retract && top != noID:
 		return n.pop(r, top)
 	case retract:
-		n.early[string(r.values)]++
-	case n.early[string(r.values)] > 0:
-		n.early[string(r.values)]--
+		n.earlyRetractions[string(r.values)]++
+	case n.earlyRetractions[string(r.values)] > 0:
+		n.earlyRetractions[string(r.values)]--
 	default:
 		return n.push(r, top)
 	}
@@ -113,13 +113,13 @@ func (n *numbered) apply(r hashedRow, retract bool) error {
 }
 
 // find looks an ID up, and leaves its key in n.key.
-func (n *numbered) find(partition int32, id uint64) (statestore.Slot, bool, error) {
+func (n *rowIDTable) find(partition int32, id uint64) (statestore.Slot, bool, error) {
 	n.key = AppendID(n.key[:0], id)
 	return n.rows.At(0).FetchKey(partition, n.key)
 }
 
 // top returns the ID of a row's top copy, or noID.
-func (n *numbered) top(r hashedRow) (uint64, error) {
+func (n *rowIDTable) top(r hashedRow) (uint64, error) {
 	if tops := n.tops.Lookup(0); tops != nil {
 		switch s, found, err := tops.FetchKey(r.partition, r.values); {
 		case err != nil:
@@ -135,7 +135,7 @@ func (n *numbered) top(r hashedRow) (uint64, error) {
 	return noID, err
 }
 
-func (n *numbered) push(r hashedRow, top uint64) error {
+func (n *rowIDTable) push(r hashedRow, top uint64) error {
 	id := r.hash
 	if top != noID {
 		id = nextID(top, r.partition, n.partitions)
@@ -160,7 +160,7 @@ func (n *numbered) push(r hashedRow, top uint64) error {
 	return n.setTop(r, id)
 }
 
-func (n *numbered) pop(r hashedRow, top uint64) error {
+func (n *rowIDTable) pop(r hashedRow, top uint64) error {
 	s, found, err := n.find(r.partition, top)
 	if !found {
 		return cmp.Or(err, errors.New("table: a copy of a row has lost its state"))
@@ -173,7 +173,7 @@ func (n *numbered) pop(r hashedRow, top uint64) error {
 	return n.setTop(r, below)
 }
 
-func (n *numbered) setTop(r hashedRow, id uint64) error {
+func (n *rowIDTable) setTop(r hashedRow, id uint64) error {
 	tops := n.tops.At(0)
 	s, err := n.one.UpsertOne(tops, r.partition, r.values)
 	if err != nil {
@@ -187,12 +187,12 @@ func (n *numbered) setTop(r hashedRow, id uint64) error {
 }
 
 // FlushEpoch emits the changes of the epoch.
-func (n *numbered) FlushEpoch(out operators.Output) error {
+func (n *rowIDTable) FlushEpoch(out operators.Output) error {
 	defer n.traces.Drop(ThisEpoch)
-	for _, retractions := range n.early {
+	for _, retractions := range n.earlyRetractions {
 		n.NoteCount(uint64(-retractions))
 	}
-	clear(n.early)
+	clear(n.earlyRetractions)
 	rows := n.rows.At(0)
 	was, changed := rows.Changed(n.changed[:0])
 	n.changed = changed
@@ -216,27 +216,27 @@ func (n *numbered) FlushEpoch(out operators.Output) error {
 }
 
 // emit appends a row to the output; n.key is its ID.
-func (n *numbered) emit(values []byte, retract bool) error {
+func (n *rowIDTable) emit(values []byte, retract bool) error {
 	n.out.Begin(retract)
 	n.out.Bytes += len(values)
 	return cmp.Or(columnar.DecodeKey(values, n.out.Cols[:len(n.columns)]), columnar.DecodeKey(n.key, n.out.Cols[len(n.columns):]))
 }
 
 // ScanTable implements operators.TableScanner.
-func (n *numbered) ScanTable(out operators.Output) error { return n.scan(AllKeys, false, out) }
+func (n *rowIDTable) ScanTable(out operators.Output) error { return n.scan(AllKeys, false, out) }
 
 // ReadKey implements operators.KeyReader.
-func (n *numbered) ReadKey(partition int32, key []byte, out operators.Output) error {
+func (n *rowIDTable) ReadKey(partition int32, key []byte, out operators.Output) error {
 	return n.scan(OneKey(partition, key), false, out)
 }
 
 // ListKeys implements operators.KeyReader.
-func (n *numbered) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+func (n *rowIDTable) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
 	return verb.LeastKeys(partition, from, limit, n.rows)
 }
 
 // scan emits the rows whose IDs are in a span. With asInput they have their hashes in place of those.
-func (n *numbered) scan(span statestore.Span, asInput bool, out operators.Output) error {
+func (n *rowIDTable) scan(span statestore.Span, asInput bool, out operators.Output) error {
 	n.out.Trace = nil
 	return EachPage(n.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
 		for _, s := range slots {
@@ -257,7 +257,7 @@ func (n *numbered) scan(span statestore.Span, asInput bool, out operators.Output
 
 // StoredRows implements operator.Lister. The hashes are those of the stored columns. A table must still have exactly
 // these, or its retractions would not find their rows.
-func (n *numbered) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
+func (n *rowIDTable) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
 	rows := &operator.StoredRows{Kind: operator.TableRows, Schema: n.out.schema}
 	if groups := operator.LayoutGroups(layout.Text); !n.ofTable && len(groups) == 1 {
 		rows.Kind, rows.Schema = operator.StreamRows, operator.GroupSchema(groups[0], n.out.schema)
@@ -267,7 +267,7 @@ func (n *numbered) StoredRows(layout statestore.StateLayout, _ int) *operator.St
 	}
 	schema := rows.Schema
 	rows.List = func(v *statestore.View, out operators.Output) error {
-		was := newNumbered(schema, n.ofTable)
+		was := newRowIDTable(schema, n.ofTable)
 		if err := was.Open(&operators.Context{State: v}); err != nil {
 			return err
 		}

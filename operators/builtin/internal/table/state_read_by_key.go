@@ -94,7 +94,7 @@ func (r *newestReader) newest(partition int32, key []byte) (pendingRow, error) {
 		return r.listed[string(key)], err
 	}
 	if s := p.index.validAt(key, columnar.MaxTime); s != 0 {
-		return pendingRow{p.later.Words()[s], p.later.Blob(s, 0)}, nil
+		return pendingRow{p.pending.Words()[s], p.pending.Blob(s, 0)}, nil
 	}
 	return pendingRow{}, nil
 }
@@ -109,7 +109,7 @@ func (r *newestReader) ReadKey(partition int32, key []byte, out operators.Output
 		return l.ReadKey(partition, key, out)
 	}
 	l.out.Begin(false)
-	if err := cmp.Or(columnar.DecodeKey(key, l.keyColumns), columnar.DecodeKey(row.values, l.otherColumns)); err != nil {
+	if err := cmp.Or(columnar.DecodeKey(key, l.keyBuffers), columnar.DecodeKey(row.values, l.valueBuffers)); err != nil {
 		return err
 	}
 	return l.out.Flush(out)

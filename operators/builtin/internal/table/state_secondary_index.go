@@ -152,7 +152,7 @@ func (x *Index) list(partition int32, key, values []byte, delta int64) {
 // split sets x.fields to a row. It returns its indexed values, which are valid until x.data is next written.
 func (x *Index) split(key, values []byte) []byte {
 	x.fields.Split(key, x.key)
-	x.fields.Split(values, x.rows.others)
+	x.fields.Split(values, x.rows.valueColumns)
 	x.data = x.fields.Append(x.data[:0], x.indexed)
 	return x.data
 }

@@ -99,7 +99,7 @@ func (r *rekeyed) StoredRows(layout statestore.StateLayout, _ int) *operator.Sto
 }
 
 func (r *rekeyed) listElements(v *statestore.View, out operators.Output) error {
-	elements, err := v.Paged(heldSpace, statestore.Layout{Words: heldWords})
+	elements, err := v.Paged(elementsSpace, statestore.Layout{Words: elementWords})
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (r *rekeyed) listElements(v *statestore.View, out operators.Output) error {
 		row := append(r.value[:0], element[n:]...)
 		r.value = row
 		invert(row)
-		return cmp.Or(columnar.DecodeKey(element[:n], r.keyColumns), columnar.DecodeKey(row[columnar.KeyLen(row, r.ranked):], r.otherColumns))
+		return cmp.Or(columnar.DecodeKey(element[:n], r.keyBuffers), columnar.DecodeKey(row[columnar.KeyLen(row, r.ranked):], r.valueBuffers))
 	})
 }
 

@@ -14,14 +14,14 @@ import (
 // the size of the transaction cannot end the step.
 const truncationStep = 16 * pageRows
 
-// walk passes over the keys of a table in steps.
-type walk struct {
+// keyWalk passes over the keys of a table in steps.
+type keyWalk struct {
 	cursor statestore.Cursor
 	from   []byte
 }
 
 // step calls fn with the next pages of t, up to a key. It can return operators.ErrUnfinished.
-func (w *walk) step(v *statestore.View, t *statestore.Table, to []byte, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
+func (w *keyWalk) step(v *statestore.View, t *statestore.Table, to []byte, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
 	c, rows := &w.cursor, 0
 	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, From: w.from, To: to}); c.Next(); {
 		if err := fn(c.Page, c.Slots); err != nil {
@@ -114,7 +114,7 @@ func (p *Versioned) Truncate(at int64, filter KeyFilter) error {
 		return err
 	}
 	if !p.pendingTruncated {
-		if err := p.truncating.step(p.view, p.later, timeKey(at), p.deleteAt(at, changeOrder, filter)); err != nil {
+		if err := p.truncating.step(p.view, p.pending, timeKey(at), p.deleteAt(at, changeOrder, filter)); err != nil {
 			return err
 		}
 		p.pendingTruncated = true
@@ -135,13 +135,13 @@ func (p *Versioned) Void(at int64, filter KeyFilter) (err error) {
 	if p.truncating.from == nil {
 		p.truncating.from = timeKey(at)
 	}
-	return p.truncating.step(p.view, p.later, nil, func(page *statestore.Table, slots []statestore.Slot) error {
-		if p.due, err = upsertFrom(p.later, page, slots, p.due); err != nil {
+	return p.truncating.step(p.view, p.pending, nil, func(page *statestore.Table, slots []statestore.Slot) error {
+		if p.due, err = upsertFrom(p.pending, page, slots, p.due); err != nil {
 			return err
 		}
 		for _, slot := range p.due {
-			if _, key := p.read(slot); filter.has(key) {
-				p.later.Words()[slot] = isDeleted
+			if _, key := p.decodePending(slot); filter.has(key) {
+				p.pending.Words()[slot] = isDeleted
 			}
 		}
 		return nil
@@ -160,15 +160,15 @@ func (p *Versioned) deleteAt(at int64, skip int, filter KeyFilter) func(*statest
 				p.keys.Add(page.Partition(s), order[:], p.key[skip:])
 			}
 		}
-		deletes, err := p.keys.Upsert(p.later)
+		deletes, err := p.keys.Upsert(p.pending)
 		if err != nil {
 			return err
 		}
 		for _, slot := range deletes {
-			if kind := &p.later.Words()[slot]; *kind == 0 {
+			if kind := &p.pending.Words()[slot]; *kind == 0 {
 				*kind = isDeleted
 				if p.indexed {
-					p.index.add(p.read(slot))
+					p.index.add(p.decodePending(slot))
 				}
 			}
 		}

@@ -33,13 +33,13 @@ type Versioned struct {
 
 	view      *statestore.View
 	state     *statestore.Tables // the pending changes; see laterLayout
-	later     *statestore.Table  // their table in state
+	pending   *statestore.Table  // their table in state
 	indexed   bool               // index has all of later
 	evictions uint64             // of state, when index was built
 	index     changeIndex
 	scan      changeScan
 
-	truncating       walk
+	truncating       keyWalk
 	pendingTruncated bool // the walk has passed later, and is in rows
 
 	key     []byte
@@ -65,11 +65,11 @@ func (c change) compare(o change) int {
 	return cmp.Or(cmp.Compare(c.origin, o.origin), cmp.Compare(c.offset, o.offset))
 }
 
-const laterSpace = 2
+const pendingSpace = 2
 
 // A change in state has one word, holdsRow or isDeleted, and the row without its key. Its key
 // is the order of change (8 bytes each) and then the table's key.
-var laterLayout = statestore.Layout{Words: 2, Blobs: 1}
+var pendingLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 const changeOrder = 24
 
@@ -98,23 +98,23 @@ func (p *Versioned) Open(v *statestore.View) (err error) {
 		return err
 	}
 	p.view, p.horizon = v, operators.SinceEver
-	p.state, err = v.Paged(laterSpace, laterLayout)
+	p.state, err = v.Paged(pendingSpace, pendingLayout)
 	return err
 }
 
 // begin gets the epoch's tables, and indexes the pending changes if they are all in memory.
 func (p *Versioned) begin() error {
-	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
-	if p.indexed && (p.later.Partial() || p.evictions != p.state.Evictions()) {
+	p.rows.rows, p.pending = p.rows.state.At(0), p.state.At(0)
+	if p.indexed && (p.pending.Partial() || p.evictions != p.state.Evictions()) {
 		p.indexed = false
 		p.index.clear(p.view)
 	}
-	if p.indexed || p.later.Partial() {
+	if p.indexed || p.pending.Partial() {
 		return nil
 	}
 	p.indexed, p.evictions = true, p.state.Evictions()
-	for _, slot := range p.later.Slots(nil) {
-		p.index.add(p.read(slot))
+	for _, slot := range p.pending.Slots(nil) {
+		p.index.add(p.decodePending(slot))
 	}
 	return p.index.account(p.view)
 }
@@ -124,25 +124,25 @@ func (p *Versioned) beginLookups() error {
 	if err := p.begin(); err != nil || p.indexed {
 		return err
 	}
-	size, err := p.scan.size(p.later)
+	size, err := p.scan.size(p.pending)
 	if err != nil || !p.view.HasRoom(size) {
 		return err
 	}
-	if err := p.later.FetchAll(); err != nil {
+	if err := p.pending.FetchAll(); err != nil {
 		return err
 	}
 	return p.begin()
 }
 
-// read returns a stored change and the table key that it applies to, valid until the next call.
-func (p *Versioned) read(slot statestore.Slot) (change, []byte) {
-	p.key = p.later.Key(p.key[:0], slot)
+// decodePending returns a stored change and the table key that it applies to, valid until the next call.
+func (p *Versioned) decodePending(slot statestore.Slot) (change, []byte) {
+	p.key = p.pending.Key(p.key[:0], slot)
 	return decodeChange(p.key, slot), p.key[changeOrder:]
 }
 
 // row returns the row of a pending change, unless it is a delete.
 func (p *Versioned) row(slot statestore.Slot) ([]byte, bool) {
-	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
+	return p.pending.Blob(slot, 0), p.pending.Words()[slot] == holdsRow
 }
 
 // Apply applies a batch of changes, and reports those that fail to out.
@@ -180,7 +180,7 @@ func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) (err error) {
 			return err
 		}
 	}
-	if err := p.keep(b, out); err != nil {
+	if err := p.storePending(b, out); err != nil {
 		return err
 	}
 	if !p.indexed {
@@ -198,7 +198,7 @@ func (p *Versioned) locateReplaced(b *columnar.Batch) error {
 	if err := p.rows.Locate(b); err != nil || p.indexed {
 		return err
 	}
-	return p.scan.lastRead(p.later, b, func(slot statestore.Slot) { p.index.add(p.read(slot)) })
+	return p.scan.lastRead(p.pending, b, func(slot statestore.Slot) { p.index.add(p.decodePending(slot)) })
 }
 
 // replaced returns the row that the n-th change of the located batch replaces in the database.
@@ -209,8 +209,8 @@ func (p *Versioned) replaced(n int, key []byte) ([]byte, bool) {
 	return p.rows.Row(n)
 }
 
-// keep stores the changes of b, which are those in p.ahead.
-func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
+// storePending stores the changes of b, which are those in p.ahead.
+func (p *Versioned) storePending(b *columnar.Batch, out operators.Output) error {
 	origin := columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
 	changeAt := func(i int32, slot statestore.Slot) change {
 		return change{time: b.EventTime[i], origin: origin, offset: uint64(b.Pos.Offset[i]), slot: slot}
@@ -223,12 +223,12 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 			p.scan.floor = nil
 		}
 	}
-	slots, err := p.keys.Upsert(p.later)
+	slots, err := p.keys.Upsert(p.pending)
 	if err != nil {
 		return err
 	}
-	p.rows.values.Of(b, p.rows.others)
-	words, omits := p.later.Words(), len(b.Unchanged) > 0
+	p.rows.values.Of(b, p.rows.valueColumns)
+	words, omits := p.pending.Words(), len(b.Unchanged) > 0
 	for n, i := range p.ahead {
 		slot := slots[n]
 		kind := uint64(holdsRow)
@@ -237,7 +237,7 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 			kind, row = isDeleted, nil
 		} else if omits {
 			previous, found := p.replaced(n, b.Keys.Key(i))
-			if row, err = p.rows.omitted.complete(b, i, p.rows.others, row, previous, found); err != nil {
+			if row, err = p.rows.omitted.complete(b, i, p.rows.valueColumns, row, previous, found); err != nil {
 				out.RowError(b, i, err)
 				continue
 			}
@@ -246,11 +246,11 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 			p.index.add(changeAt(i, slot), b.Keys.Key(i))
 		}
 		words[slot] = kind
-		if err := p.later.SetBlob(slot, 0, row); err != nil {
+		if err := p.pending.SetBlob(slot, 0, row); err != nil {
 			return err
 		}
 	}
-	return removeAll(p.later, slices.DeleteFunc(slots, func(s statestore.Slot) bool { return words[s] != 0 })) // those that failed
+	return removeAll(p.pending, slices.DeleteFunc(slots, func(s statestore.Slot) bool { return words[s] != 0 })) // those that failed
 }
 
 // Locate looks up the keys of a batch, for Row.
@@ -264,7 +264,7 @@ func (p *Versioned) Locate(b *columnar.Batch) error {
 	sel := p.rows.sel
 	p.matches = append(p.matches[:0], make([]statestore.Slot, len(sel))...)
 	if !p.indexed {
-		return p.scan.validAt(p.later, b, sel, p.matches)
+		return p.scan.validAt(p.pending, b, sel, p.matches)
 	}
 	for n, i := range sel {
 		p.matches[n] = p.index.validAt(b.Keys.Key(i), b.EventTime[i])
@@ -311,7 +311,7 @@ func (p *Versioned) promoteIndexed(t int64) error {
 		p.due = p.due[:0]
 		c, more := p.index.oldest(t)
 		for ; more && len(p.due) < pageRows; c, more = p.index.oldest(t) {
-			_, key := p.read(c.slot)
+			_, key := p.decodePending(c.slot)
 			p.index.removeOldest(key)
 			p.due = append(p.due, c.slot)
 		}
@@ -326,9 +326,9 @@ func (p *Versioned) promoteIndexed(t int64) error {
 
 // promoteScanned promotes the changes before t, while they are not indexed.
 func (p *Versioned) promoteScanned(t int64) (err error) {
-	c := p.scan.open(p.later, timeKey(t), 0)
+	c := p.scan.open(p.pending, timeKey(t), 0)
 	for c.Next() {
-		if p.due, err = upsertFrom(p.later, c.Page, c.Slots, p.due); err != nil {
+		if p.due, err = upsertFrom(p.pending, c.Page, c.Slots, p.due); err != nil {
 			return err
 		}
 		if err := p.promote(p.due); err != nil {
@@ -349,8 +349,8 @@ func (p *Versioned) promote(changes []statestore.Slot) error {
 	}
 	p.keys.Reset()
 	for _, slot := range changes {
-		_, key := p.read(slot)
-		p.keys.Add(p.later.Partition(slot), key, nil)
+		_, key := p.decodePending(slot)
+		p.keys.Add(p.pending.Partition(slot), key, nil)
 	}
 	p.scan.floor = slices.Clone(p.key[:changeOrder])
 	l := p.rows
@@ -359,9 +359,9 @@ func (p *Versioned) promote(changes []statestore.Slot) error {
 		return err
 	}
 	for i, slot := range changes {
-		c, _ := p.read(slot)
-		next := latestRow{words: [latestWords]uint64{p.later.Words()[slot], columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.later.Blob(slot, 0)}
-		if err := cmp.Or(l.offer(rows[i], &next), p.later.Remove(slot)); err != nil {
+		c, _ := p.decodePending(slot)
+		next := latestRow{words: [latestWords]uint64{p.pending.Words()[slot], columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.pending.Blob(slot, 0)}
+		if err := cmp.Or(l.offer(rows[i], &next), p.pending.Remove(slot)); err != nil {
 			return err
 		}
 	}

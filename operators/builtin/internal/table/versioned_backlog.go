@@ -70,7 +70,7 @@ func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) 
 	k, words := &p.backlog, p.rows.rows.Words()[s:]
 	next := change{time: b.EventTime[i] + operators.Ever, origin: k.origin, offset: uint64(b.Pos.Offset[i])}
 	if words[latestKind] == 0 {
-		return p.reserve(i, s, next)
+		return p.reserveEarliest(i, s, next)
 	}
 	held := change{time: columnar.FromOrderedInt64(words[latestTime]), origin: words[latestOrigin], offset: words[latestOffset], slot: s}
 	sinceEver := held.time < operators.SinceEver // otherwise the split is new, and the horizon has passed that row
@@ -92,14 +92,14 @@ func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) 
 		if err := p.postpone(partition, key, held); err != nil {
 			return err
 		}
-		return p.reserve(i, s, next)
+		return p.reserveEarliest(i, s, next)
 	}
 	return nil
 }
 
-// reserve makes row i the earliest version of its key. Until the row is applied, a delete that loses against it
+// reserveEarliest makes row i the earliest version of its key. Until the row is applied, a delete that loses against it
 // holds its place, for the batch's later rows to compare with.
-func (p *Versioned) reserve(i int32, s statestore.Slot, c change) error {
+func (p *Versioned) reserveEarliest(i int32, s statestore.Slot, c change) error {
 	p.now = append(p.now, i)
 	words := [latestWords]uint64{isDeleted, columnar.OrderedInt64(p.backlog.times[i]), c.origin, c.offset}
 	copy(p.rows.rows.Words()[s:], words[:])
@@ -114,15 +114,15 @@ func (p *Versioned) postpone(partition int32, key []byte, c change) (err error) 
 	k, held := &p.backlog, c.slot
 	order := c.order()
 	k.key = append(append(k.key[:0], order[:]...), key...)
-	if c.slot, err = k.one.UpsertOne(p.later, partition, k.key); err != nil {
+	if c.slot, err = k.one.UpsertOne(p.pending, partition, k.key); err != nil {
 		return err
 	}
-	if p.indexed && p.later.Words()[c.slot] == 0 {
+	if p.indexed && p.pending.Words()[c.slot] == 0 {
 		p.index.add(c, key)
 	}
 	p.scan.floor = nil
-	p.later.Words()[c.slot] = p.rows.rows.Words()[held+latestKind]
-	return p.later.SetBlob(c.slot, 0, p.rows.rows.Blob(held, latestValues))
+	p.pending.Words()[c.slot] = p.rows.rows.Words()[held+latestKind]
+	return p.pending.SetBlob(c.slot, 0, p.rows.rows.Blob(held, latestValues))
 }
 
 // raiseLastTime records a change, and returns the highest time of its key in its split.
