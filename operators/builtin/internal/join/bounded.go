@@ -12,21 +12,22 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// What a hashJoin takes for each row, besides its values.
+// The bytes of memory that a hashJoin needs for each row, besides its values.
 const (
-	indexRowBytes = 32 // of the side in the hash table
-	keyRowBytes   = 32 // more, if keys are encoded
-	idRowBytes    = 64 // of a side whose IDs are read
+	indexRowBytes = 32 // for a row of the build side
+	keyRowBytes   = 32 // in addition, if keys are encoded
+	idRowBytes    = 64 // for a row of a side whose row IDs are read
 )
 
 // boundedJoin runs a regular join whose inputs end, and never retract a row.
 //
-// The incremental operators keep their result current, so they encode each row and store it under its key. This
-// one stores its input as blocks of columns, and leaves all work to one hashJoin after the last row.
+// The incremental operators, which join endless input, keep their result current. So they encode each row and store it
+// under its key. A boundedJoin instead stores its input as blocks of columns, and leaves all work to one hashJoin after
+// the last row.
 //
 //  1. The blocks are ordinary state: an abort rolls them back, and they can be evicted.
 //  2. Between epochs, the memory that the hashJoin will take is charged. A task that finds no room for it hands
-//     its blocks over to the incremental operator, and all later ones too.
+//     its blocks over to the incremental operator, and all later blocks too.
 //  3. A scan depends only on committed state, so one that is repeated gives the same batches.
 type boundedJoin struct {
 	verb.NoHooks
@@ -34,8 +35,8 @@ type boundedJoin struct {
 	ctx      *operators.Context
 	view     *statestore.View
 	blocks   [2]blockList // by input
-	reserved int64
-	handOver *handOver // nil until the budget runs out
+	reserved int64        // the bytes that are charged to the memory budget
+	handOver *handOver    // nil until the budget runs out
 	sel      []int32
 	all      sequence
 }
@@ -141,7 +142,7 @@ func (j *boundedJoin) scanBytes() int64 {
 	return bytes
 }
 
-// reserve sets the memory that is charged.
+// reserve sets the amount that the join has charged to the memory budget.
 func (j *boundedJoin) reserve(bytes int64) error {
 	more := bytes - j.reserved
 	j.reserved = bytes

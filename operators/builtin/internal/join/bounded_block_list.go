@@ -15,19 +15,19 @@ import (
 const (
 	// blockListSpace is a state space that no incremental join uses. Its namespaces are the inputs.
 	blockListSpace = 16
-	// blockRows is the number of rows from which a block is stored before the epoch ends.
+	// blockRows is the number of pending rows at which a block is stored without waiting for the end of the epoch.
 	blockRows = verb.ResultBatch / 2
 )
 
-// blockList holds the rows of one input in state, as numbered blocks of columns. Temporary state never
-// changes its task, so all blocks are in the task's first partition.
+// blockList holds the rows of one input of a boundedJoin in state, as numbered blocks of columns. A bounded join's
+// state is temporary and never moves to another task, so all blocks are in the task's first state partition.
 type blockList struct {
 	blockCounts
 	view      *statestore.View
 	tables    *statestore.Tables
 	input     int64
 	partition int32
-	pending   *columnRows // in no block yet
+	pending   *columnRows // the rows that are not in a block yet
 
 	keys   statekey.Builder
 	cursor statestore.Cursor
@@ -37,8 +37,8 @@ type blockList struct {
 
 // blockCounts is what a blockList stores about itself.
 type blockCounts struct {
-	First, End  int64 // the numbers of its blocks; those before First have been taken
-	Rows, Bytes int64 // of all that were added, when decoded
+	First, End  int64 // the list has blocks First to End-1; a handOver has removed the earlier blocks
+	Rows, Bytes int64 // the number and the decoded size of all rows that were ever added
 }
 
 var blockCountsKey = []byte("blocks")
@@ -92,7 +92,7 @@ func (l *blockList) store(rows []int32) error {
 	return t.SetBlob(slot, 0, l.block)
 }
 
-// read appends the rows of a block. One that is on disk stays there.
+// read appends the rows of a block to into. A block that is on disk is not loaded into the state table.
 func (l *blockList) read(number int64, into *columnRows) error {
 	t, key := l.tables.At(l.input), blockKey(number)
 	if !t.Partial() {

@@ -15,12 +15,13 @@ const (
 	packedColumn        // integers without nulls; see appendPacked
 )
 
-// columnRows holds rows of one input of a boundedJoin. As a block they are encoded like this, in temporary state only:
+// columnRows holds rows of one input of a boundedJoin, by column. A block of such rows exists only in temporary state.
+// It is encoded like this, with sizes in bytes:
 //
 //	rows (4)   each held column after its encoding (1)   if any row has one, each trace context after its length (4)
 type columnRows struct {
 	*boundedSide
-	cols   []*columnar.Buffer // by column of the schema; nil unless it is held, or an ID that is read
+	cols   []*columnar.Buffer // by column of the schema; nil unless the column is in held, or is a row ID that is read
 	traces columnar.Traces
 	rows   int
 }
@@ -92,7 +93,7 @@ func (r *columnRows) bytesOf(rows []int32) (size int) {
 	return size
 }
 
-// batch returns a view of the held columns. The others are nil.
+// batch returns the rows as a batch, without copying them. The columns that are not in r.held are nil.
 func (r *columnRows) batch() *columnar.Batch {
 	b := &columnar.Batch{Schema: r.schema, Cols: make([]arrow.Array, len(r.cols)), Rows: r.rows, Traces: r.traces.OrNil()}
 	for _, c := range r.held {

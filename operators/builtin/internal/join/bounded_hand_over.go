@@ -10,11 +10,12 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// handedRowBytes is about what the incremental operator takes for a row in one epoch, besides its values.
+// handedRowBytes estimates the memory that the incremental operator needs for a row in one epoch, besides its values.
 const handedRowBytes = 256
 
-// handOver feeds the blocks of a boundedJoin to the incremental operator, which needs no input to fit in memory.
-// The pairs of a stream are final, and pass at once. The changes of a table are discarded, and it is scanned in the end.
+// handOver takes over when a boundedJoin does not fit in memory. It feeds the stored blocks to the incremental
+// operator, the join for endless input, whose state can spill to disk. If the result is a stream, its pairs are final
+// and are emitted at once. If the result is a table, its changes are discarded, and the table is scanned at the end.
 type handOver struct {
 	join    operators.Operator
 	shape   *boundedShape
@@ -31,7 +32,7 @@ type handOver struct {
 type handedInput struct {
 	*columnRows
 	batchSchema *columnar.Schema
-	nulls       []*columnar.Constant // by column of that
+	nulls       []*columnar.Constant // by column of batchSchema
 }
 
 func openHandOver(s *boundedShape, ctx operators.Context) (_ *handOver, err error) {
@@ -47,16 +48,16 @@ func openHandOver(s *boundedShape, ctx operators.Context) (_ *handOver, err erro
 	if h.join, err = s.incremental.New(); err != nil {
 		return nil, err
 	}
-	ctx.Wanted = nil // its batches have all columns
+	ctx.Wanted = nil // the operator receives batches with all columns
 	return h, h.join.Open(&ctx)
 }
 
-// step hands over an epoch's share of the blocks, at least one, and ends the operator's epoch. It returns
-// operators.ErrUnfinished if any work is left.
+// step hands over as many blocks as the epoch has room for, at least one, and then flushes the operator's epoch. It
+// returns operators.ErrUnfinished if any work is left.
 func (h *handOver) step(blocks *[2]blockList, out operators.Output) error {
 	out = handedOutput{out, h, h.isTable}
 	bytes, left := 0, false
-	for _, input := range [...]int{1, 0} { // a left row that finds its match at once has no result to replace
+	for _, input := range [...]int{1, 0} { // right first: a left row that finds its match at once has no result to retract
 		l, in := &blocks[input], &h.inputs[input]
 		for l.First < l.End && !h.view.OutputFull(bytes) {
 			in.reset()
@@ -73,8 +74,8 @@ func (h *handOver) step(blocks *[2]blockList, out operators.Output) error {
 	return cmp.Or(h.join.(operators.EpochFlusher).FlushEpoch(out), unfinished(left))
 }
 
-// complete returns a block as the exchange would deliver it. The columns that nothing reads are null or, in a table's
-// key, number the rows.
+// complete returns a block as a batch with all columns and with keys, as the exchange would deliver it. A column that
+// was not stored is null. If it is part of a table's key, it holds row numbers instead.
 func (h *handOver) complete(in *handedInput, block int64) *columnar.Batch {
 	h.numbers = h.numbers[:0]
 	for row := range int64(in.rows) {
@@ -96,7 +97,7 @@ func (h *handOver) complete(in *handedInput, block int64) *columnar.Batch {
 	return b
 }
 
-// scan emits the results that step has not.
+// scan emits the result if it is a table. The pairs of a stream have already been emitted by step.
 func (h *handOver) scan(out operators.Output) error {
 	if !h.isTable {
 		return nil
@@ -104,12 +105,12 @@ func (h *handOver) scan(out operators.Output) error {
 	return h.join.(operators.TableScanner).ScanTable(handedOutput{out, h, false})
 }
 
-// handedOutput is the output of the incremental operator. It hides the keys and row IDs that stand in for unread
-// ones, since a row that fails is shown with all its values.
+// handedOutput is the output of the incremental operator. It hides the made-up values in key columns and row IDs that
+// were not stored, since a row that fails is shown with all its values.
 type handedOutput struct {
 	operators.Output
 	*handOver
-	discards bool // results, but no failures
+	discards bool // results are discarded; failed rows are still reported
 }
 
 func (o handedOutput) Emit(b *columnar.Batch) error {

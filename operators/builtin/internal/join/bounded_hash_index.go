@@ -18,8 +18,8 @@ type hashIndex struct {
 	keys      indexKeys
 	probe     indexKeys
 	slots     []int32 // a key's first row plus one, or 0
-	shift     int     // from a hash to its slot
-	next      []int32 // by row
+	shift     int     // the right shift that turns a hash into a slot
+	next      []int32 // by row: the next row with the same key, or noRow
 }
 
 // indexKeys holds the keys of some rows.
@@ -79,7 +79,7 @@ func (x *hashIndex) home(word int64) int {
 	return int((h ^ h>>32) * golden >> x.shift)
 }
 
-// slot returns the slot of a key, or the empty one where it belongs.
+// slot returns the slot of the i-th key of k, or the empty slot in which that key belongs.
 func (x *hashIndex) slot(k *indexKeys, i int32) *int32 {
 	word := k.words[i]
 	for at := x.home(word); ; at = (at + 1) & (len(x.slots) - 1) {

@@ -8,18 +8,18 @@ import (
 )
 
 // hashJoin joins two complete inputs. It indexes all rows of the build side, and probes with one block of the other
-// at a time. Pairs are lists of row numbers until they are emitted. It marks the rows of both sides that
-// have a match, so either can be the build side for every `keep`.
+// side at a time. Pairs are lists of row numbers until they are emitted. It marks the rows of both sides that have a
+// match, so either side can be the build side for every `keep`.
 type hashJoin struct {
 	*boundedShape
 	build    int
 	out      operators.Output
 	rows     [2]*columnRows // by input
-	hasMatch [2][]bool      // by input and row: it has a match
+	hasMatch [2][]bool      // by input and row
 	ids      [2]scanIDs
 	index    *hashIndex
 	first    []int32    // by probing row: its first match
-	pending  [2][]int32 // pairs with equal keys
+	pending  [2][]int32 // by input: the row numbers of the pairs, or unmatched rows, that flush has yet to pass on
 
 	checker    checker
 	candidates *resultBuilder // nil without a condition
@@ -61,7 +61,7 @@ func (h *hashJoin) run(blocks *[2]blockList) error {
 	return h.emitAlone(build)
 }
 
-// load replaces the rows of an input with those of some blocks.
+// load reads the blocks from to end-1 of an input, in place of the rows that were loaded before.
 func (h *hashJoin) load(l *blockList, from, end int64) error {
 	r := h.rows[l.input]
 	r.reset()
@@ -89,7 +89,8 @@ func (h *hashJoin) buildIndex() {
 	h.index = newHashIndex(r, r.on, h.byInteger(), skip)
 }
 
-// eachNullKey calls fn for the rows that a null keeps from matching. Only a kept side has stored any.
+// eachNullKey calls fn for the rows that cannot match because of a null in `on`. Only a side whose unmatched rows are
+// emitted has stored such rows.
 func (h *hashJoin) eachNullKey(r *columnRows, fn func(row int)) {
 	if !r.kept || h.nullsMatch {
 		return
@@ -148,7 +149,8 @@ func (h *hashJoin) markLeft() {
 	}
 }
 
-// flush passes the pending rows to fn, in pieces of a batch's size. One side can have none.
+// flush passes the pending rows to fn, in pieces no larger than a batch. For rows without a partner, the other side's
+// list is empty.
 func (h *hashJoin) flush(fn func(rows [2][]int32) error) error {
 	rest := h.pending
 	h.pending = [2][]int32{rest[0][:0], rest[1][:0]}
@@ -166,7 +168,8 @@ func (h *hashJoin) flush(fn func(rows [2][]int32) error) error {
 	return nil
 }
 
-// match marks and emits the pairs that satisfy the condition. It overwrites them.
+// match marks the rows of the pairs that satisfy `where` as matched, and emits those pairs. It overwrites the lists in
+// pairs.
 func (h *hashJoin) match(pairs [2][]int32) error {
 	if h.where != nil {
 		candidates := h.candidates.build(h.rows, pairs)
@@ -180,7 +183,8 @@ func (h *hashJoin) match(pairs [2][]int32) error {
 			}
 			pairs[input] = rows[:len(passed)]
 		}
-		// Few of very many pairs may pass. An empty selection lets the engine end the step all the same.
+		// Perhaps only a few of very many pairs pass. Emitting an empty selection still gives the engine a chance to
+		// end the step.
 		if err := h.out.Emit(candidates.Select(nil)); err != nil {
 			return err
 		}
@@ -196,7 +200,8 @@ func (h *hashJoin) match(pairs [2][]int32) error {
 	return h.emit(pairs)
 }
 
-// emitAlone emits the loaded rows of an input that are results without a partner.
+// emitAlone emits the loaded rows of an input that the join emits without a partner: its unmatched rows or, with `keep:
+// matched`, its matched rows.
 func (h *hashJoin) emitAlone(input int) error {
 	if !h.sides[input].kept && !(h.matched && input == 0) {
 		return nil

@@ -10,7 +10,7 @@ import (
 // resultBuilder copies the rows that a hashJoin has listed into a batch.
 type resultBuilder struct {
 	shape  *pairShape
-	needed []bool // by column; the others are null
+	needed []bool // by column; a column that is not needed is null
 	cols   []*columnar.Buffer
 	nulls  []*columnar.Constant
 	traces columnar.Traces
@@ -24,7 +24,8 @@ func newResultBuilder(shape *pairShape, needed []bool) *resultBuilder {
 	}
 }
 
-// build returns a batch of pairs or, if one input has no rows listed, of the other's alone. It is valid until the next call.
+// build returns the listed pairs as a batch. If one input's list is empty, it returns the other input's rows without
+// partners. The batch is valid until the next call.
 func (t *resultBuilder) build(inputs [2]*columnRows, rows [2][]int32) *columnar.Batch {
 	t.batch.Rows = max(len(rows[0]), len(rows[1]))
 	for c, col := range t.cols {
@@ -42,7 +43,8 @@ func (t *resultBuilder) build(inputs [2]*columnRows, rows [2][]int32) *columnar.
 	return &t.batch
 }
 
-// fill fills a column, unless no listed input has it.
+// fill copies the values of an output column from the first input that has the column and has rows listed. If there is
+// no such input, the column stays empty.
 func (t *resultBuilder) fill(column int, inputs [2]*columnRows, rows [2][]int32) {
 	if column == len(t.shape.from) {
 		t.fillSide(t.cols[column], rows)

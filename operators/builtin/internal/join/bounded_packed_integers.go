@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Touching new memory costs more than joining what is in it, so a block stores integers in as few bytes as they need:
+// Touching new memory costs more than joining the rows in it, so a block stores integers in as few bytes as they need.
+// The sizes are in bytes:
 //
 //	least value (8)   width (1)   each value's distance from the least (width)   padding (8)
 //

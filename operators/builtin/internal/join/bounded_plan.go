@@ -11,13 +11,14 @@ import (
 // boundedShape is a planned regular join of bounded input.
 type boundedShape struct {
 	sides  [2]boundedSide
-	pairs  *pairShape // its schema can have sideColumn beyond its from
-	wanted []bool     // by column of that schema; the others are null
+	pairs  *pairShape // pairs.schema can end with sideColumn, for which pairs.from has no entry
+	wanted []bool     // by column of pairs.schema; a column that is not wanted is emitted as null
 	where  *condition
 
 	existence bool
 	matched   bool // keep: matched
-	// nullsMatch is set in a full join by both keys, where the two rows alone would have the same key.
+	// nullsMatch makes null match null. It is set in a full join in which `on` is the key of both tables, because the
+	// two unmatched rows would otherwise have the same key in the result.
 	nullsMatch bool
 	// incremental is the plan for endless input, whose operator takes over beyond the memory budget.
 	incremental *operators.Plan
@@ -27,15 +28,16 @@ type boundedShape struct {
 type boundedSide struct {
 	schema *columnar.Schema
 	on     []int
-	key    []int // of a table
+	key    []int // the key columns, if the input is a table
 	held   []int // the columns that are stored, ascending
 	kept   bool  // its unmatched rows are emitted
 
-	hasRowID bool // it is a stream, and the last column of schema is the added rowIDColumn
-	readsID  bool // something reads that column
+	hasRowID bool // the input is a stream, and the last column of schema is the added rowIDColumn
+	readsID  bool // rowIDColumn is read, so the IDs must be computed
 }
 
-// addFinal sets the Final of a regular join's plan. in has the row IDs of the identified inputs.
+// addFinal sets plan.Final of a regular join, so that a run over bounded input can use a boundedJoin. identified marks
+// the inputs to which withRowIDs has added a column in in.
 func addFinal(plan *operators.Plan, in operators.PlanInput, on [2]verb.Key, identified [2]bool) error {
 	keep := in.Config.Get("keep").Text
 	kept := [2]bool{keep == keepLeft || keep == keepFull || keep == keepUnmatched, keep == keepRight || keep == keepFull}
@@ -78,14 +80,14 @@ func (s boundedShape) final(p *operators.Plan, wanted []string) {
 			p.Columns[input] = append(p.Columns[input], side.schema.Columns[c].Name)
 		}
 	}
-	for c, from := range s.pairs.from { // a row that fails downstream shows all that was read
+	for c, from := range s.pairs.from { // emit every stored column, so that a row which fails downstream shows them all
 		s.wanted[c] = s.wanted[c] || slices.Contains(s.sides[0].held, from[0]) || slices.Contains(s.sides[1].held, from[1])
 	}
 	p.New = func() (operators.Operator, error) { return &boundedJoin{boundedShape: &s}, nil }
 }
 
-// checksAllPairs reports whether an existence join must go on after a row's first match, to report each pair
-// that fails. As in existenceJoin, right rows then count once if they agree in all that is read.
+// checksAllPairs reports whether an existence join must continue after a row's first match, to report each pair for
+// which `where` fails. As in existenceJoin, right rows then count once if they agree in all columns that are read.
 func (s *boundedShape) checksAllPairs() bool {
 	return s.existence && s.where != nil && s.where.program.MayFail()
 }
@@ -100,8 +102,9 @@ func isInteger(t columnar.Type) bool {
 	return t.Kind == columnar.Int64 || t.Kind == columnar.Timestamp || t.Kind == columnar.Date || t.Kind == columnar.Decimal
 }
 
-// chooseStored sets held and readsID, given the columns that are read. A row's ID depends on all its values. A table's
-// key must tell its rows apart after a hand-over, but there any numbers can stand in for unread integers.
+// chooseStored sets s.held and s.readsID, given the columns that are read. A row's ID depends on all its values, so all
+// columns are stored if the ID is read. A table's key columns are stored too, because they must tell its rows apart
+// after a hand-over. The exception is an unread int64 key column, which the hand-over fills with row numbers.
 func (s *boundedSide) chooseStored(read []int) {
 	s.readsID = s.hasRowID && slices.Contains(read, len(s.schema.Columns)-1)
 	for c, column := range s.arriving() {

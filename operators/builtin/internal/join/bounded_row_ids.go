@@ -5,7 +5,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// scanIDs gives the rows of a stream the same IDs as rowIDs, within one scan and in memory.
+// scanIDs gives the rows of a stream the IDs that rowIDs would give them. It serves one scan of a boundedJoin, and
+// keeps the assigned IDs in memory.
 type scanIDs struct {
 	taken    map[scanID]uint32 // for a hash, how many numbers after it are taken too
 	on, rows table.Encoded
@@ -14,7 +15,7 @@ type scanIDs struct {
 // scanID is a row's ID, with the hash of its `on` values.
 type scanID struct{ on, id uint64 }
 
-// identify fills the last column of r, which holds all others.
+// identify fills the last column of r with the rows' IDs. r must hold all other columns.
 func (s *scanIDs) identify(r *columnRows) {
 	if s.taken == nil {
 		s.taken = map[scanID]uint32{}

@@ -11,18 +11,18 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// intervalSide is one input of a join.
+// intervalSide is one input of an intervalJoin.
 type intervalSide struct {
 	schema *columnar.Schema
 	on     verb.Key
-	reads  []string        // the columns of on and of the condition
-	reach  rowbuffer.Reach // where its rows find matches
+	reads  []string        // the columns that `on` and `where` read
+	reach  rowbuffer.Reach // how far before and after a row of this side its matches can lie
 	outer  bool            // its unmatched rows are emitted too
 	pruner *verb.Pruner
 	rows   *rowbuffer.Index
 
 	backlog *rowbuffer.Queue
-	piece   int // the rows to add at once
+	piece   int // the number of rows to add at once; see addPieces
 }
 
 // retention returns how far the watermark must pass a row of an input before it can be evicted.
@@ -34,12 +34,13 @@ func retention(sides [2]intervalSide, input int) int64 {
 	return far
 }
 
-// intervalJoin runs an interval join. Its sides use state spaces 0 and 1.
+// intervalJoin joins two streams `within` an interval of event time. Its sides use state spaces 0 and 1. Each side
+// keeps its rows in panes, which are slices of event time; see rowbuffer.Index.
 //
-// Whether an outer row has matched is not stored but recomputed, after a restart or
-// when it has spilled. The other side's rows are therefore retained as long as any row that they
-// may have matched. For the same reason a join that emits left rows instead of pairs looks their
-// partners up only when no more can arrive: it could not tell a row's first match from a later one.
+// State does not record whether a row of an outer side has matched. That is recomputed after a restart, or when the row
+// has spilled to disk. The other side's rows are therefore retained as long as any row that they may have matched. For
+// the same reason, `keep: matched` and `keep: unmatched` look up a left row's partners only when no more can arrive:
+// the join could not tell a row's first match from a later match.
 type intervalJoin struct {
 	verb.NoHooks
 	sides    [2]intervalSide
@@ -50,10 +51,10 @@ type intervalJoin struct {
 	condition    *condition
 	where        *panePairs // nil without a condition
 	existence    bool       // left rows are emitted instead of pairs
-	keepsMatched bool       // those that have a match
+	keepsMatched bool       // `keep: matched`: the emitted left rows are the rows with a match
 
 	burst     burst
-	uncounted int // see measure
+	uncounted int // how many more pairs of this piece do not count toward the burst; see addToBurst
 
 	candidates, partners, sel []int32
 }
@@ -96,7 +97,8 @@ func (j *intervalJoin) Open(ctx *operators.Context) (err error) {
 	return nil
 }
 
-// matchesWhenDue reports whether the rows of an outer side go through decide.
+// matchesWhenDue reports whether the rows of an outer side go through resolveAndEmit, which looks up their partners
+// once no more can arrive.
 func (j *intervalJoin) matchesWhenDue() bool { return j.where != nil || j.existence }
 
 // add stores pruned rows, and emits their pairs.
@@ -112,8 +114,8 @@ func (j *intervalJoin) add(input int, b *columnar.Batch, out operators.Output) e
 	})
 }
 
-// match finds the matches of a pane's rows, starting at from, among the rows in memory. If out is nil
-// it only marks them as matched.
+// match pairs the rows of pane p, from index from on, with the other side's rows that are in memory. If out is nil, it
+// only marks the rows as matched.
 func (j *intervalJoin) match(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
 	r := j.sides[input].reach
 	for _, q := range j.sides[1-input].rows.Near(slices.Min(p.Times[from:])-r.Back, slices.Max(p.Times[from:])+r.Ahead) {
@@ -137,7 +139,7 @@ func (j *intervalJoin) match(input int, p *rowbuffer.Pane, from int, out operato
 	return nil
 }
 
-// matchSpilled is like match for the other rows.
+// matchSpilled is like match, for the other side's rows that have spilled to disk.
 func (j *intervalJoin) matchSpilled(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
 	return j.sides[1-input].rows.FindSpilled(p, from, j.sides[input].reach, func(q *rowbuffer.Pane, owners []int32) error {
 		for partner, row := range owners {
@@ -147,8 +149,8 @@ func (j *intervalJoin) matchSpilled(input int, p *rowbuffer.Pane, from int, out 
 	})
 }
 
-// emitPairs takes the collected pairs of two panes. It marks the rows of those that satisfy the condition as
-// matched, and emits them unless out is nil.
+// emitPairs handles the pairs of two panes that j.out has collected. For each pair that satisfies `where`, it marks
+// both rows as matched, and emits the pair unless out is nil.
 func (j *intervalJoin) emitPairs(panes [2]*rowbuffer.Pane, out operators.Output) (err error) {
 	rows := j.out.rows
 	if j.where != nil {
@@ -171,7 +173,8 @@ func (j *intervalJoin) emitPairs(panes [2]*rowbuffer.Pane, out operators.Output)
 	return err
 }
 
-// emitDue emits those rows of an outer side that are kept alone, once no match can arrive.
+// emitDue emits the rows of an outer side that the join emits without a partner, once the watermark shows that no match
+// can arrive.
 func (j *intervalJoin) emitDue(input int, watermark int64, out operators.Output) error {
 	s := &j.sides[input]
 	t := verb.Cutoff(watermark, j.lateness+s.reach.Ahead)

@@ -10,16 +10,17 @@ import (
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
 )
 
-// An interval join stores and matches many rows at once, so it cannot stop between any two of them. It takes a
-// batch in pieces instead. They begin small in each epoch, and grow while they multiply little. Once the burst
-// is full, rows wait in a backlog, which no watermark passes.
+// An interval join stores and matches many rows at once, so it cannot stop after any single row when its burst is full.
+// It splits a batch into pieces instead. The pieces begin small in each epoch, and grow as long as they produce few
+// extra results. Once the burst is full, rows wait in a backlog, and the watermark does not advance until the backlog
+// is empty.
 
 const (
-	backlogSpace = 2 // and the next, by input
+	backlogSpace = 2 // the state space of the left backlog; the right backlog uses the next
 
 	firstPiece  = 16 // rows
 	pieceGrowth = 4
-	// pieceBurstBytes is what a piece may add to the burst if the next one is to be larger.
+	// pieceBurstBytes is the most that a piece may add to the burst. If it adds more, the next piece is smaller.
 	pieceBurstBytes = 256 << 10
 )
 
@@ -33,7 +34,7 @@ func (j *intervalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 	return s.backlog.Add(rowsFrom(b, n))
 }
 
-// addPieces adds pruned rows until the burst is full, and returns their number.
+// addPieces adds pruned rows, a piece at a time, until the burst is full. It returns how many rows it has added.
 func (j *intervalJoin) addPieces(input int, b *columnar.Batch, out operators.Output) (n int, err error) {
 	s := &j.sides[input]
 	for n < b.Len() && !j.burst.full() && err == nil {
@@ -53,7 +54,8 @@ func (j *intervalJoin) addPieces(input int, b *columnar.Batch, out operators.Out
 	return n, err
 }
 
-// addToBurst adds pairs to the burst, except as many as the piece has rows. The first stands for the size of all.
+// addToBurst adds the size of some pairs to the burst. One pair for each row of the piece does not count. The size of
+// the first pair is taken as the size of every pair.
 func (j *intervalJoin) addToBurst(panes [2]*rowbuffer.Pane, rows [2][]int32) {
 	more := len(rows[0]) - j.uncounted
 	j.uncounted = max(0, -more)
@@ -62,7 +64,7 @@ func (j *intervalJoin) addToBurst(panes [2]*rowbuffer.Pane, rows [2][]int32) {
 	}
 }
 
-// drainBacklog adds the rows that wait, or returns operators.ErrUnfinished.
+// drainBacklog joins the rows in the backlogs. It returns operators.ErrUnfinished if the burst fills first.
 func (j *intervalJoin) drainBacklog(out operators.Output) error {
 	for input := range j.sides {
 		if err := j.sides[input].backlog.DrainWhile(func(b *columnar.Batch) (int, error) { return j.addPieces(input, b, out) }); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// pairOutput collects a join's matches as row indexes into one pane per side, and owns the output batch.
+// pairOutput collects an interval join's matches as row indexes into one pane per side, and owns the output batch.
 type pairOutput struct {
 	shape   *pairShape
 	pruners [2]*verb.Pruner // by input
@@ -30,7 +30,8 @@ func newPairOutput(shape *pairShape, pruners [2]*verb.Pruner) pairOutput {
 	return p
 }
 
-// from returns the input that supplies a column, among those with a pane, and its index there, or -1.
+// from returns the input that supplies an output column, and the column's index in that input's pane. It considers only
+// the inputs that have a pane. at is -1 if no pane has the column.
 func (p *pairOutput) from(column int, panes *[2]*rowbuffer.Pane) (input, at int) {
 	for input, at := range p.shape.from[column] {
 		if panes[input] != nil && at >= 0 {
@@ -42,7 +43,7 @@ func (p *pairOutput) from(column int, panes *[2]*rowbuffer.Pane) (input, at int)
 
 func (p *pairOutput) len() int { return len(p.rows[0]) }
 
-// add records a pair: a row of the given input, and one of the other.
+// add records a pair: row belongs to the given input, and partner to the other input.
 func (p *pairOutput) add(input int, row, partner int32) {
 	p.rows[input], p.rows[1-input] = append(p.rows[input], row), append(p.rows[1-input], partner)
 }
@@ -68,7 +69,7 @@ func pieceEnd(panes [2]*rowbuffer.Pane, rows [2][]int32, from int) int {
 	return to
 }
 
-// choose makes some of the pairs those of the next batch.
+// choose selects rows[from:to] as the pairs of the next batch, and computes their event times and trace contexts.
 func (p *pairOutput) choose(panes [2]*rowbuffer.Pane, rows [2][]int32, from, to int) {
 	p.rows, p.times = [2][]int32{rows[0][from:to], rows[1][from:to]}, p.times[:0]
 	for i, l := range p.rows[0] {
@@ -116,8 +117,8 @@ func (p *pairOutput) emitAlone(input int, own *rowbuffer.Pane, rows []int32, out
 	return err
 }
 
-// fill fills the needed columns of the batch; nil means all. The others are null, like those of a side
-// without a pane.
+// fill fills the needed columns of the batch; nil means all. The other columns are null, and so are the columns of a
+// side without a pane.
 func (p *pairOutput) fill(panes [2]*rowbuffer.Pane, needed []bool) {
 	for i, c := range p.cols {
 		input, at := p.from(i, &panes)

@@ -40,10 +40,10 @@ func (w *panePairs) filter(panes [2]*rowbuffer.Pane, rows [2][]int32, out operat
 	return [2][]int32{rows[0][:kept], rows[1][:kept]}, nil
 }
 
-// resolveAndEmit looks up the partners of an outer side's rows, for which no more can arrive, and emits those of
-// the rows that the join keeps.
+// resolveAndEmit looks up the partners of some rows of an outer side, for which no more partners can arrive. It emits
+// the rows without a match or, with `keep: matched`, the rows with a match.
 func (j *intervalJoin) resolveAndEmit(input int, p *rowbuffer.Pane, rows []int32, out operators.Output) error {
-	var report operators.Output // other joins have reported a pair's failure when its rows met
+	var report operators.Output // nil if the join emits pairs: it has reported each failure when the pair was formed
 	if j.existence {
 		report = out
 	}
@@ -72,7 +72,8 @@ func (j *intervalJoin) resolveAndEmit(input int, p *rowbuffer.Pane, rows []int32
 	return j.out.emitAlone(input, p, j.candidates, out)
 }
 
-// bySide orders something of an input and its counterpart of the other as left and right.
+// bySide returns own and other in the order left, right. own belongs to the given input, and other to the opposite
+// input.
 func bySide[T any](input int, own, other T) [2]T {
 	if input == 0 {
 		return [2]T{own, other}

@@ -1,5 +1,3 @@
-// Package join implements the verb join. Its inputs decide which operator runs: an interval
-// join of two streams, a temporal join or a lookup of a stream in a table, or a regular join, which keeps all rows.
 package join
 
 import (
@@ -74,7 +72,7 @@ func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 	return withEqualTypes(in, planStreams)
 }
 
-// planStreams plans a join of two streams.
+// planStreams plans an interval join of two streams.
 func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
@@ -220,7 +218,7 @@ func (s *pairShape) through(inputs []*columnar.Schema) []map[string]string {
 	return through
 }
 
-// planShape plans a join's output columns and its condition. kept says whose unmatched rows are emitted.
+// planShape plans a join's output columns and its condition. kept marks the inputs whose unmatched rows are emitted.
 func planShape(in operators.PlanInput, on [2]verb.Key, kept [2]bool) (*pairShape, *condition, error) {
 	shape, clashes, err := pairColumns(in.Config, in.Inputs, on, kept)
 	n := len(in.Inputs[0].Columns)
@@ -239,8 +237,8 @@ func planShape(in operators.PlanInput, on [2]verb.Key, kept [2]bool) (*pairShape
 	return shape, where, err
 }
 
-// pairColumns returns the columns of a pair, and the names that both sides have. The right column of such
-// a name gets another.
+// pairColumns returns the columns of a pair, and the names that both sides have. In the schema, a right column with
+// such a name is renamed to "right NAME".
 func pairColumns(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept [2]bool) (_ *pairShape, clashes []string, err error) {
 	s := &pairShape{}
 	var columns []columnar.Column

@@ -9,18 +9,19 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// One change can have thousands of results, and one epoch can bring thousands of changes. The operators behind
-// the join would have to hold all those results until the epoch commits. So a join stops between two changes when
-// its burst is full, leaves the others in state, and returns operators.ErrUnfinished.
+// One change can have thousands of results, and one epoch can bring thousands of changes. The operators downstream of
+// the join would have to hold all those results until the epoch commits. So a join measures its extra results, its
+// burst. When the burst is full, the join stops between two changes, leaves the remaining changes in state, and returns
+// operators.ErrUnfinished.
 
-// burst measures what a join has multiplied in the open epoch. The first result of each change does not count:
-// the epoch has had room for the change itself.
+// burst is the size of the extra results that a join has produced in the open epoch. The first result of each change
+// does not count, because the epoch has had room for the change itself.
 type burst struct {
 	view  *statestore.View
 	bytes int
 }
 
-// resultOverhead is about what a result takes in another operator besides its values.
+// resultOverhead estimates the bytes that a result needs in a downstream operator, besides its values.
 const resultOverhead = 64
 
 func (b *burst) add(resultBytes int) { b.bytes += resultBytes + resultOverhead }

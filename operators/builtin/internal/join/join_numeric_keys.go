@@ -12,16 +12,18 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// Rows are routed and matched by the bytes of their `on` values. So where two numeric types meet, a stage in front
-// of the join converts one of them. It never rounds: different values stay different, and a table keeps its key.
+// Rows are routed and matched by the bytes of their `on` values. So if `on` compares two different numeric types, a
+// stage upstream of the join converts one side. The stage never rounds: different values stay different, and a table
+// keeps its key.
 
-// inexactPolicy is what a stage does with a value that the other type lacks, and which so matches nothing.
+// inexactPolicy is what a converting stage does with a value that the target type cannot hold exactly. Such a value
+// matches nothing.
 type inexactPolicy int
 
 const (
-	dropInexact inexactPolicy = iota // the join would not emit the row
-	failInexact                      // the join would emit the row, with a wrong value
-	nullInexact                      // the conversion is an added column, and the row keeps its own
+	dropInexact inexactPolicy = iota // drop the row, which the join would not emit
+	failInexact                      // fail the row, which the join would emit with a wrong value
+	nullInexact                      // convert to null in an added column; the row keeps its original column
 )
 
 func isNumber(t columnar.Type) bool {
@@ -39,14 +41,15 @@ func precedence(t columnar.Type) int {
 	return 1
 }
 
-// withEqualTypes plans a join of two streams or of two tables, over inputs whose `on` columns have equal types.
+// withEqualTypes plans a join of two streams or of two tables. It adds the stages that give both sides' `on` columns
+// equal types, and calls planEqual with the converted inputs.
 func withEqualTypes(in operators.PlanInput, planEqual func(operators.PlanInput) (*operators.Plan, error)) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
 	keep := c.Get("keep").Text
 	policy := dropInexact
 	if c.Err() != nil {
-		return planEqual(in) // it reports these errors, and its own
+		return planEqual(in) // planEqual reports these errors along with its own
 	}
 	if keep == keepFull {
 		policy = failInexact
@@ -71,8 +74,9 @@ func withEqualTypes(in operators.PlanInput, planEqual func(operators.PlanInput) 
 	return plan, err
 }
 
-// withStreamTypes returns in as if the table's `on` columns had the stream's types, since results take those
-// columns from the stream. The table itself is never converted: a raw delete must name its key as it was read.
+// withStreamTypes returns a copy of in, in which the table's `on` columns have the stream's types, since results take
+// those columns from the stream. The table's rows are never converted: a delete from the source must name its key as it
+// was read.
 func withStreamTypes(in operators.PlanInput, on [2]verb.Key, stream int) operators.PlanInput {
 	columns := slices.Clone(in.Inputs[1-stream].Columns)
 	for i, at := range on[1-stream].Indexes {
@@ -85,8 +89,8 @@ func withStreamTypes(in operators.PlanInput, on [2]verb.Key, stream int) operato
 	return in
 }
 
-// convertKey plans the stage that gives the key of an input the types of other columns, and updates in and key to
-// the stage's output. It returns nil if the key has those types.
+// convertKey plans the stage that converts the key columns of an input to the types of the columns like. It updates in
+// and key to describe the stage's output. It returns nil if the key already has those types.
 func convertKey(in *operators.PlanInput, input int, key *verb.Key, like []columnar.Column, policy inexactPolicy) (*operators.Plan, error) {
 	columns := slices.Clone(in.Inputs[input].Columns)
 	stage := &operators.Plan{
@@ -133,8 +137,8 @@ func convertKey(in *operators.PlanInput, input int, key *verb.Key, like []column
 // conversion converts one column.
 type conversion struct {
 	from, to int              // the column in the stage's input and output
-	argument *columnar.Schema // of program: that column alone
-	program  *expr.Program    // null where the value would change
+	argument *columnar.Schema // the input of program: the column from alone
+	program  *expr.Program    // returns null if converting would change the value
 	inexact  error
 }
 
@@ -148,7 +152,7 @@ func planConversion(from columnar.Column, to columnar.Type) (c conversion, err e
 	return c, err
 }
 
-// castText returns an expression that converts another to a numeric type.
+// castText returns an expression that converts the expression text to a numeric type.
 func castText(text string, to columnar.Type) string {
 	if to.Kind == columnar.Decimal {
 		return fmt.Sprintf("decimal(%s, %d)", text, to.Scale)
@@ -161,7 +165,7 @@ type converter struct {
 	verb.NoHooks
 	schema      *columnar.Schema
 	conversions []conversion
-	evals       []*expr.Eval // parallel to them
+	evals       []*expr.Eval // parallel to conversions
 	policy      inexactPolicy
 
 	cols  []arrow.Array

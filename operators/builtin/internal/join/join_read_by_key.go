@@ -11,6 +11,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file serves reads by key from outside the pipeline: of a join's result, or of the table that a stream-table join
+// holds.
+
 // ReadKey implements operators.KeyReader. The key is the `on` values, since state is partitioned by
 // them, or a longer key from ListKeys.
 func (j *tablesJoin) ReadKey(partition int32, key []byte, out operators.Output) error {
@@ -22,8 +25,8 @@ func (j *tablesJoin) ReadKey(partition int32, key []byte, out operators.Output) 
 	return j.scan(many, table.OneKey(partition, on), out)
 }
 
-// ListKeys implements operators.KeyReader. Any number of rows can share their `on` values, so it lists
-// them one by one, except in a full join by both keys, where they cannot.
+// ListKeys implements operators.KeyReader. Any number of rows can share their `on` values, so it lists the longer state
+// key of each row. In a full join in which `on` is the key of both tables, it lists the `on` values.
 func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
 	if j.counted[1] {
 		return j.listBoth(partition, from, limit)
@@ -31,7 +34,7 @@ func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte
 	if !j.full {
 		return verb.LeastKeys(partition, from, limit, j.tables[j.many])
 	}
-	keys, err := verb.LeastKeys(partition, from, 2*limit, j.tables[:]...) // each can be on both sides
+	keys, err := verb.LeastKeys(partition, from, 2*limit, j.tables[:]...) // each key can be on both sides
 	for i, key := range keys {
 		keys[i] = key[:columnar.KeyLen(key, j.onKinds)]
 	}
@@ -39,7 +42,8 @@ func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte
 	return keys[:min(len(keys), limit)], err
 }
 
-// listBoth lists the keys of both sides. One side's key can begin with one of the other, which then stands for both.
+// listBoth lists the state keys of both sides. If a key of one side is a prefix of a key of the other side, only the
+// prefix is listed, and a read of it covers both.
 func (j *tablesJoin) listBoth(partition int32, from []byte, limit int) (keys [][]byte, err error) {
 	for len(keys) < limit {
 		more, err := verb.LeastKeys(partition, from, limit-len(keys), j.tables[:]...)

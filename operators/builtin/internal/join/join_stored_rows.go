@@ -21,14 +21,16 @@ const (
 	withTableVersion = 4
 )
 
-// lister lists the rows that a join has stored of its inputs. An edit can turn one kind of join into another, so
-// every kind reads the layouts of all. The fields describe the join as it is now.
+// lister lists the input rows that a join has stored, so that an edited join can be filled from them; see
+// operator.Lister. An edit can turn one kind of join into another, so every kind reads the state layouts of all kinds.
+// The fields describe the join as it is now, after the edit.
 type lister struct {
 	in   operators.PlanInput
 	keys [2]verb.Key // the columns of `on`
 	// dropsNulls is set for an input of which the join needs no row with a null in `on`.
 	dropsNulls [2]bool
-	// waits is set if it joins a stream with a table, unless by commit: the stamps of waiting rows cannot be listed.
+	// waits is set for a stream-table join, whose waiting stream rows can be listed. It is false for a commitJoin,
+	// because the commit stamps of its waiting rows cannot be listed.
 	waits bool
 	// read is set for an existenceJoin: the right columns that its condition reads.
 	read *verb.Key
@@ -39,7 +41,7 @@ func (l *lister) StoredRows(layout statestore.StateLayout, input int) *operator.
 	text, only := operator.SplitLayout(layout.Text)
 	groups := operator.LayoutGroups(text)
 	switch {
-	case input < len(only) && only[input] != nil: // its table has the whole rows
+	case input < len(only) && only[input] != nil: // only some columns are stored; the upstream table has the whole rows
 		return nil
 	case strings.HasPrefix(text, "join all rows of streams on ") && layout.Version == regularVersion && len(groups) >= 4:
 		return l.appendingRows(groups[input], groups[2+input], input)
@@ -55,7 +57,7 @@ func (l *lister) StoredRows(layout statestore.StateLayout, input int) *operator.
 		return l.lookupTableRows(groups[2], groups[3], input)
 	case groups[0] == braced(l.keys[1-input]) && isKey(l.keys[input], l.in.Tables[input].Key):
 		return l.lookupTableRows(braced(l.keys[input]), groups[1], input)
-	case len(l.in.Tables[input].Key) == 1: // the layout does not tell the order of a longer key
+	case len(l.in.Tables[input].Key) == 1: // the layout does not record the order of the columns of a longer key
 		return l.lookupTableRows("{"+l.in.Tables[input].Key[0]+"}", groups[1], input)
 	}
 	return nil
@@ -71,7 +73,8 @@ func (l *lister) TableKey(input int) []string {
 
 func braced(k verb.Key) string { return "{" + k.String() + "}" }
 
-// side returns the stored schema of an input, and where the columns of a key are in it. The schema is nil if either is unknown.
+// side parses two groups of a state layout. It returns the stored schema of an input, and the indexes of the key's
+// columns in that schema. The schema is nil if either group cannot be parsed.
 func (l *lister) side(keyGroup, schemaGroup string, input int) (*columnar.Schema, []int) {
 	schema := operator.GroupSchema(schemaGroup, l.in.Inputs[input])
 	if schema == nil {
@@ -84,7 +87,8 @@ func (l *lister) side(keyGroup, schemaGroup string, input int) (*columnar.Schema
 	return schema, key
 }
 
-// missesNulls reports whether the join now needs rows that were dropped for a null in one of the columns on.
+// missesNulls reports whether the edited join needs rows that the stored join has dropped because of a null in its
+// columns on.
 func (l *lister) missesNulls(schema *columnar.Schema, on []int, input int) bool {
 	return slices.ContainsFunc(on, func(i int) bool {
 		c := schema.Columns[i]
@@ -114,7 +118,8 @@ func (l *lister) appendingRows(onGroup, schemaGroup string, input int) *operator
 	}}
 }
 
-// buffersOf returns the buffers of some columns, and the others. A column that repeats gets a scratch buffer.
+// buffersOf splits all into the buffers of the given columns and the other buffers. A column that is given twice gets a
+// scratch buffer the second time.
 func buffersOf(all []*columnar.Buffer, columns []int) (of, others []*columnar.Buffer) {
 	for i, c := range columns {
 		of = append(of, all[c])
@@ -171,7 +176,8 @@ func (l *lister) tablesRows(text string, groups []string, input int) *operator.S
 	}}
 }
 
-// existenceRows returns the right rows of an existenceJoin. They have only the columns that it reads, so those must be the same.
+// existenceRows returns the right rows of an existenceJoin. They have only the columns of `on` and `where`, so the
+// edited join must read the same columns.
 func (l *lister) existenceRows(onGroup, readGroup string, kind operator.RowsKind) *operator.StoredRows {
 	if l.read == nil || onGroup != braced(l.keys[1]) || readGroup != braced(*l.read) {
 		return nil
@@ -184,7 +190,7 @@ func (l *lister) existenceRows(onGroup, readGroup string, kind operator.RowsKind
 		}
 		element = append(element, slices.Index(columns, c))
 	}
-	schema, _ := columnar.NewSchema(columns...) // they are a part of a schema
+	schema, _ := columnar.NewSchema(columns...) // cannot fail: the columns come from one schema
 	return &operator.StoredRows{Kind: kind, Schema: schema, OthersUnread: true, List: func(v *statestore.View, out operators.Output) error {
 		right, err := v.Paged(1, statestore.Layout{Words: 1})
 		if err != nil {
@@ -196,7 +202,7 @@ func (l *lister) existenceRows(onGroup, readGroup string, kind operator.RowsKind
 	}}
 }
 
-// lookupTableRows returns the table of a join with a stream.
+// lookupTableRows returns the rows of the table that a stream-table join has stored.
 func (l *lister) lookupTableRows(keyGroup, schemaGroup string, input int) *operator.StoredRows {
 	schema, key := l.side(keyGroup, schemaGroup, input)
 	if schema == nil {
@@ -207,7 +213,8 @@ func (l *lister) lookupTableRows(keyGroup, schemaGroup string, input int) *opera
 	}}
 }
 
-// waitingRows returns the stream's rows that wait for the table. They name their columns themselves; see Plan.Holds.
+// waitingRows returns the stream's rows that wait for the table. Their columns are recorded with the rows, not in the
+// layout; see Plan.Holds.
 func (l *lister) waitingRows(input int) *operator.StoredRows {
 	schema := l.in.Inputs[input]
 	return &operator.StoredRows{Kind: operator.WaitingRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error {

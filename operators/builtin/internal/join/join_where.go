@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// condition is `where`, planned. It is nil if the join has none.
+// condition is a compiled `where`. A join without `where` has a nil *condition.
 type condition struct {
 	program *expr.Program
-	pairs   *pairShape // what it is evaluated on: the output of an inner join
-	read    []bool     // by column of pairs
+	pairs   *pairShape // the columns on which program is evaluated: the output of an inner join
+	read    []bool     // by column of pairs: program reads the column
 }
 
 // planCondition plans `where`. A join that emits only the left columns needs no prefix, unless the
@@ -44,8 +44,8 @@ func planCondition(in operators.PlanInput, on [2]verb.Key) (*condition, error) {
 	return c, nil
 }
 
-// columns returns the columns that the condition reads of an input, ascending. Those of `on` count as
-// the left input's.
+// columns returns the columns of an input that the condition reads, ascending. The `on` columns count as the left
+// input's.
 func (c *condition) columns(input int) (read []int) {
 	if c == nil {
 		return nil
@@ -66,7 +66,7 @@ func (c *condition) describe(plan *operators.Plan) *operators.Plan {
 	return plan
 }
 
-// layout returns the end of the state layout of a join whose state depends on the condition.
+// layout returns the text that the condition adds to the state layout of a join whose state depends on it.
 func (c *condition) layout() string {
 	if c == nil {
 		return ""
@@ -100,8 +100,8 @@ type checker struct {
 
 func (c *condition) checker() checker { return checker{eval: c.program.New()} }
 
-// pass returns the pairs that match, valid until the next call. A pair for which the condition fails is
-// no match. It is reported to out, unless that is nil or the pair is a retraction.
+// pass returns the indexes of the pairs that match, valid until the next call. A pair for which evaluating the
+// condition fails is no match. The failure is reported to out, unless out is nil or the pair is a retraction.
 func (c *checker) pass(b *columnar.Batch, out operators.Output) ([]int32, error) {
 	passed, failed, err := c.eval.Filter(b, c.passed)
 	c.passed = passed
@@ -120,7 +120,7 @@ func (c *checker) pass(b *columnar.Batch, out operators.Output) ([]int32, error)
 type encodedPairs struct {
 	checker
 	into  [2][]*columnar.Buffer // by input and encoded column
-	cols  []*columnar.Buffer    // by column of batch; nil if no input has it encoded
+	cols  []*columnar.Buffer    // by column of batch; nil if neither input's encoded rows have the column
 	nulls []*columnar.Constant
 	batch columnar.Batch
 	bytes int
@@ -143,7 +143,7 @@ func newEncodedPairs(c *condition, inputs []*columnar.Schema, encoded [2][]int) 
 	return p
 }
 
-// add appends a pair. retract marks one that has been evaluated before.
+// add appends a pair. Set retract for a pair that has been evaluated before, so that its failure is not reported again.
 func (p *encodedPairs) add(rows [2][]byte, retract bool) error {
 	p.batch.Back, p.bytes = append(p.batch.Back, retract), p.bytes+len(rows[0])+len(rows[1])
 	return cmp.Or(columnar.DecodeKey(rows[0], p.into[0]), columnar.DecodeKey(rows[1], p.into[1]))
@@ -153,7 +153,7 @@ func (p *encodedPairs) full() bool {
 	return len(p.batch.Back) >= verb.ResultBatch || p.bytes >= verb.ResultBytes
 }
 
-// evaluate returns the indexes of the pairs that match, and forgets all. See checker.pass.
+// evaluate returns the indexes of the added pairs that match, and empties the batch. See checker.pass.
 func (p *encodedPairs) evaluate(out operators.Output) ([]int32, error) {
 	if p.batch.Rows = len(p.batch.Back); p.batch.Rows == 0 {
 		return nil, nil

@@ -10,7 +10,8 @@ import (
 )
 
 // planRegular plans a join that keeps all rows of both inputs, regardless of time. Only an inner join of two streams
-// never takes a result back. Any other is a join of two tables, to which a stream is a table that only grows.
+// never retracts a result. Every other regular join runs as a join of two tables, and treats a stream as a table that
+// only grows.
 func planRegular(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on, streams := planOn(c, in.Inputs), [2]bool{in.Tables[0] == nil, in.Tables[1] == nil}
@@ -55,8 +56,8 @@ func planRegular(in operators.PlanInput) (*operators.Plan, error) {
 	return plan, addFinal(plan, in, on, identified)
 }
 
-// withRowIDs returns in as if some streams were tables, with the added column rowIDColumn as their key. That
-// tells apart only the rows with equal `on` values.
+// withRowIDs returns a copy of in, in which the inputs marked in streams are tables with the added column rowIDColumn
+// as their key. An ID is unique only among the rows with equal `on` values.
 func withRowIDs(in operators.PlanInput, streams [2]bool) (_ operators.PlanInput, err error) {
 	in.Inputs, in.Tables = slices.Clone(in.Inputs), slices.Clone(in.Tables)
 	for input, schema := range in.Inputs {

@@ -10,27 +10,28 @@ import (
 
 const (
 	rowIDColumn = table.RowID
-	// copiesSpace is the state space of the first input's rowIDs.
+	// copiesSpace is the state space of the left input's rowIDs; the right input uses the next.
 	copiesSpace = 4
 )
 
 // rowIDs turns the rows of a stream into inserts into a table, whose key is the `on` values and an ID.
 //
-// A sequence number would depend on the order of arrival, so a rebuild would give the rows other keys than
-// their readers hold. Instead the ID is the hash of the row or, if that is taken, the next free number. It does not matter
-// which of two equal rows gets which. Different rows with one hash stay apart too, but their IDs depend on arrival.
+// A sequence number would depend on the order of arrival, so a rebuild would give the rows other keys than downstream
+// readers hold. Instead the ID is the hash of the row or, if that is taken, the next free number. It does not matter
+// which of two equal rows gets which ID. Different rows with the same hash also get different IDs, but those IDs depend
+// on arrival order.
 type rowIDs struct {
 	input   int
-	columns []int                // of the stream
+	columns []int                // the stream's columns, without the ID
 	changes *table.NetChanges    // gets the inserts
-	traces  *table.Traces        // gets their contexts, with the input as label
-	earlier []*statestore.Tables // hold the keys of earlier epochs
-	copies  *statestore.Tables   // the key with a hash -> how many numbers after it are taken; absent for none
+	traces  *table.Traces        // gets the inserts' trace contexts, with the input as label
+	earlier []*statestore.Tables // the state tables that hold the keys which earlier epochs have assigned
+	copies  *statestore.Tables   // `on` values, hash -> how many IDs after the hash are taken; absent for none
 
 	rows        table.Encoded
 	hashed, one statekey.Builder
 	hashes      []uint64
-	stored      []bool // parallel to them: an earlier epoch has taken it
+	stored      []bool // parallel to hashes: an earlier epoch has assigned the hash as an ID
 	key, row    []byte
 }
 
@@ -39,7 +40,7 @@ func newRowIDs(input int, schema *columnar.Schema, changes *table.NetChanges, tr
 	return &rowIDs{input: input, columns: verb.AllColumns(schema)[:len(schema.Columns)-1], changes: changes, traces: traces}
 }
 
-// open does nothing if r is nil.
+// open opens the state of r. It does nothing if r is nil.
 func (r *rowIDs) open(v *statestore.View, earlier ...*statestore.Tables) (err error) {
 	if r == nil {
 		return nil
@@ -88,7 +89,7 @@ func (r *rowIDs) hash(b *columnar.Batch) error {
 	return r.markStored(&r.hashed, r.stored)
 }
 
-// markStored sets the elements of stored whose keys an earlier epoch has taken.
+// markStored sets stored[i] if an earlier epoch has assigned the i-th key in of.
 func (r *rowIDs) markStored(of *statekey.Builder, stored []bool) error {
 	keys, all, slots := of.Args()
 	for _, family := range r.earlier {
@@ -106,7 +107,7 @@ func (r *rowIDs) markStored(of *statekey.Builder, stored []bool) error {
 	return nil
 }
 
-// findFree sets r.key to the first free key after that of a hash.
+// findFree sets r.key to the `on` values and the first free ID after hash.
 func (r *rowIDs) findFree(partition int32, on []byte, hash uint64) error {
 	copies := r.copies.At(0)
 	slot, err := r.one.UpsertOne(copies, partition, r.keyOf(on, hash))

@@ -35,10 +35,11 @@ func planAppending(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, err
 	}), nil
 }
 
-// appendingJoin runs a regular inner join of two streams. A row is paired with the stored rows of the other
-// side, and then stored itself, so each pair is emitted once. No row is ever replaced, so none needs a key.
+// appendingJoin runs a regular inner join of two streams. A row is paired with the stored rows of the other side, and
+// then stored itself, so each pair is emitted once. No row is ever replaced, so no row needs a key.
 //
-// Once the burst is full, rows wait in a backlog, which no watermark passes.
+// Once the epoch has produced too many results (see burst), further rows wait in a backlog. The watermark does not
+// advance until the backlog is empty.
 type appendingJoin struct {
 	verb.NoHooks
 	*lister
@@ -55,8 +56,8 @@ type appendingJoin struct {
 type appendedSide struct {
 	schema  *columnar.Schema
 	on      []int
-	columns []int              // those that are stored: all that the output takes from this side
-	into    []*columnar.Buffer // of the output, parallel to them
+	columns []int              // the columns that are stored: all that the output takes from this side
+	into    []*columnar.Buffer // parallel to columns: their buffers in the output
 	lists   rowLists
 	backlog *rowbuffer.Queue
 }
@@ -103,7 +104,7 @@ func (j *appendingJoin) Process(input int, b *columnar.Batch, out operators.Outp
 	return j.sides[input].backlog.Add(rowsFrom(b, n))
 }
 
-// add pairs and stores rows until the burst is full, and returns their number.
+// add pairs and stores rows of b until the burst is full, and returns how many rows it has handled.
 func (j *appendingJoin) add(input int, b *columnar.Batch, out operators.Output) (n int, err error) {
 	if j.burst.full() {
 		return 0, nil
@@ -154,7 +155,7 @@ func (j *appendingJoin) pair(input int, row []byte, partners statestore.Slot) er
 
 func (j *appendingJoin) Watermark(_ int64, out operators.Output) error { return j.drainBacklog(out) }
 
-// drainBacklog adds the rows that wait, or returns operators.ErrUnfinished.
+// drainBacklog joins the rows in the backlogs. It returns operators.ErrUnfinished if the burst fills first.
 func (j *appendingJoin) drainBacklog(out operators.Output) error {
 	for input := range j.sides {
 		if err := j.sides[input].backlog.DrainWhile(func(b *columnar.Batch) (int, error) { return j.add(input, b, out) }); err != nil {
@@ -177,7 +178,8 @@ func (j *appendingJoin) FlushEpoch(out operators.Output) error {
 	return cmp.Or(j.sides[0].backlog.Flush(), j.sides[1].backlog.Flush(), left)
 }
 
-// pairStream takes pairs as inserts, and emits those that satisfy the condition as a stream.
+// pairStream is an Output that receives pairs as inserts into a table, and emits the pairs that satisfy `where` as a
+// stream.
 type pairStream struct {
 	operators.Output
 	where *checker // nil without a condition

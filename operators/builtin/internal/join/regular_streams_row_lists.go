@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// blocksSpace is the state space of the first input's blocks. Its tails are in the space of the input's number.
+	// blocksSpace is the state space of the left input's blocks; the right input uses the next. The tails are in spaces
+	// 0 and 1.
 	blocksSpace = 4
-	// maxTailBytes bounds what a new row makes the changelog repeat. It is a few times the overhead of a block.
+	// maxTailBytes is the size of the longest tail. Each new row writes its tail to the changelog again, so this bounds
+	// the repeated bytes. It is a few times the overhead of a block.
 	maxTailBytes = 256
 	// fullBlockBytes is the size from which a block takes no further row.
 	fullBlockBytes = 4 << 10
@@ -25,13 +27,13 @@ var errRowList = errors.New("join: a list of rows in state is truncated")
 
 // rowLists holds a list of encoded rows for each key, to which rows are only added.
 //
-// An entry for each row would cost a changelog record and a key on disk each, and one for each key would be written
-// again with every row. So a list is a series of blocks that never change, and a short tail:
+// A state entry for each row would cost a changelog record and a key on disk for each row. A single entry for each key
+// would be written again with every new row. So a list is a series of blocks that never change, and a short tail:
 //
 //	tails    key             -> the number of blocks, and the rows after them
 //	blocks   key, number (4) -> rows
 //
-// Each row follows its length, a uvarint.
+// Each row is preceded by its length, a uvarint.
 type rowLists struct {
 	tails, blocks *statestore.Tables
 
@@ -91,7 +93,8 @@ func (l *rowLists) blockKey(tails *statestore.Table, list statestore.Slot, numbe
 	return l.key
 }
 
-// find returns the list of each of the keys sel, or 0 for none. They are valid until the next find or add.
+// find returns, for each row in sel, the slot of its key's list, or 0 if the key has no list. The slots are valid until
+// the next find or add.
 func (l *rowLists) find(keys *columnar.Keys, sel []int32) ([]statestore.Slot, error) {
 	l.slots = slices.Grow(l.slots[:0], len(sel))[:len(sel)]
 	return l.slots, l.tails.At(0).Fetch((*statestore.Keys)(keys), sel, l.slots)
@@ -108,8 +111,8 @@ func (l *rowLists) each(list statestore.Slot, fn func(row []byte) error) error {
 	return eachListed(tails.Blob(list, 0), fn)
 }
 
-// eachInBlocks is each without the tail. A list's only block is fetched, for the rows that will ask for it next. Longer
-// lists stay on disk, so they can have any size.
+// eachInBlocks calls fn with the rows in a list's blocks. If the list has only one block, that block is loaded into
+// memory, since further rows will ask for it. Longer lists stay on disk, so they can have any size.
 func (l *rowLists) eachInBlocks(tails *statestore.Table, list statestore.Slot, fn func(row []byte) error) error {
 	blocks := l.blocks.At(0)
 	partition := tails.Partition(list)

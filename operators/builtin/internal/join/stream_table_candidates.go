@@ -9,27 +9,28 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// candidates is the part of a matcher that handles a condition, existence, or several matches of a row.
-// Each row of the table with the right `on` values is a candidate. They come in the order of the stream's
-// rows, so a row is complete once a later one has a match.
+// candidates is the part of a matcher that handles `where`, `keep: matched` and `keep: unmatched`, and stream rows with
+// several matches. Each table row with a stream row's `on` values is a candidate. Candidates come in the order of the
+// stream's rows, so a stream row is complete once a later row has a match.
 type candidates struct {
 	pairs   bool // matches are emitted
 	matched bool // a row that has a match is emitted once, alone
 
 	where    *checker // nil without a condition
-	probe    matches  // the candidates that wait for it
-	partners [][]byte // parallel to them
+	probe    matches  // the candidate pairs for which where has yet to be evaluated
+	partners [][]byte // parallel to probe.rows: the encoded table rows
 	data     []byte   // backs partners
 
 	variable []int         // the stream's columns whose values have no fixed size
-	sizes    table.Encoded // those of the batch; see matches.repeated
+	sizes    table.Encoded // the batch's values in the columns variable; see matches.repeated
 
-	rows, keyed []int32 // of the batch: all, and those without a null in `on`
-	open        []int32 // the end of rows that is not complete
+	rows, keyed []int32 // the batch's selected rows, and the subset without a null in `on`
+	open        []int32 // the suffix of rows that is not complete yet
 	met         bool    // open[0] has a match
 }
 
-// useCandidates makes the matcher go through candidates. Its index must be set.
+// useCandidates makes the matcher join through joinCandidates. If the matcher needs an index, j.index must already be
+// set.
 func (j *matcher) useCandidates(keep string, where *condition) {
 	c := &candidates{pairs: !isExistence(keep), matched: keep == keepMatched}
 	j.candidates = c
@@ -106,7 +107,8 @@ func (j *matcher) eachCandidate(b *columnar.Batch, fn func(row int32, partner []
 	return nil
 }
 
-// addCandidate takes a candidate of a row.
+// addCandidate handles a table row, partner, that has the `on` values of a stream row. Without `where` it is a match at
+// once. Otherwise it waits until check evaluates a batch of candidates.
 func (j *matcher) addCandidate(b *columnar.Batch, row int32, partner []byte, out operators.Output) error {
 	c := j.candidates
 	if c.where == nil {
@@ -136,7 +138,8 @@ func (j *matcher) check(b *columnar.Batch, out operators.Output) error {
 	return err
 }
 
-// acceptMatch takes a match of a row.
+// acceptMatch records that partner matches a stream row, and adds the pair to the output if the join emits pairs. It
+// first completes all earlier stream rows.
 func (j *matcher) acceptMatch(b *columnar.Batch, row int32, partner []byte, out operators.Output) error {
 	if err := j.completeBefore(b, row, out); err != nil {
 		return err
@@ -152,7 +155,8 @@ func (j *matcher) acceptMatch(b *columnar.Batch, row int32, partner []byte, out 
 	return j.out.add(b, row, partner, true, out)
 }
 
-// completeBefore emits those of the rows before one that the join keeps alone.
+// completeBefore completes the open stream rows before row. It emits a row without a partner if `keep` asks for that:
+// an unmatched row in an outer join or with `keep: unmatched`, and a matched row with `keep: matched`.
 func (j *matcher) completeBefore(b *columnar.Batch, row int32, out operators.Output) error {
 	for c := j.candidates; len(c.open) > 0 && c.open[0] < row; c.open, c.met = c.open[1:], false {
 		if c.met && c.matched || !c.met && j.outer {

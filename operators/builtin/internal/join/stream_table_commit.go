@@ -14,14 +14,15 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// commitJoin joins each stream row with a table as its own transaction has left it; see operators.Plan.ByCommit.
+// commitJoin joins each stream row with the table as of the commit of the row's own transaction. The stream and the
+// table come from one changefeed; see operators.Plan.ByCommit.
 //
-// It is a temporalJoin whose rows have their stamps as event times. Their own event time and Batch.Before
-// wait in two more columns, which hold MinTime if there is none.
+// It is a temporalJoin on the changefeed's commit clock: each row's commit stamp takes the place of its event time. The
+// row's own event time and Batch.Before are kept in two extra columns, which hold MinTime if the row has no such time.
 type commitJoin struct {
 	*temporalJoin
 	truncating bool // a truncation has steps left
-	voided     bool // it has undone the changes of its own transaction
+	voided     bool // that truncation has already undone the earlier changes of its own transaction
 
 	cols []arrow.Array
 	none []int64 // all MinTime
@@ -29,7 +30,8 @@ type commitJoin struct {
 
 var timeType = columnar.Type{Kind: columnar.Int64}
 
-// planByCommit turns the plan of a temporal join into that of a commitJoin. It returns the schema of the rows that wait.
+// planByCommit changes the plan of a temporalJoin into the plan of a commitJoin. It returns the schema of the rows that
+// wait.
 func planByCommit(plan *operators.Plan, in operators.PlanInput, stream int) (*columnar.Schema, error) {
 	plan.ByCommit, plan.Timing = true, nil
 	plan.StateLayout += ", as of the commit"
@@ -107,8 +109,9 @@ func (j *commitJoin) truncate(at int64, filter table.KeyFilter) error {
 // Watermark does nothing: event time says nothing about commits.
 func (j *commitJoin) Watermark(int64, operators.Output) error { return nil }
 
-// FlushEpoch implements operators.EpochFlusher. Only here is it certain that no row is on its way to older versions.
-// The rows that still wait are to see their whole transaction, so its changes need no versions either.
+// FlushEpoch implements operators.EpochFlusher. It advances the table's horizon, because only at the end of an epoch is
+// it certain that no row in flight needs an older version. The rows that still wait must see their whole transaction,
+// so the changes of that transaction need no separate versions either.
 func (j *commitJoin) FlushEpoch(out operators.Output) error {
 	left := j.release(j.tableWatermark, out)
 	if left == nil && !j.truncating && j.tableWatermark != columnar.MaxTime {

@@ -15,14 +15,14 @@ import (
 // lookupJoin joins a stream with the current rows of a table, because the table has no versions
 // or the stream has no event time.
 //
-// All sources start together, so the first rows would see an empty table, or after a restart a
-// stale one. They wait in state until the table is loaded. So do the rows that a burst has had no room for,
-// and all rows of a stream that feeds the table.
+// All sources start together, so the first stream rows would see an empty table, or after a restart a stale table. They
+// therefore wait in state until the table is loaded. Rows also wait when the burst is full, and all rows wait if the
+// stream feeds the table; see HoldRows.
 type lookupJoin struct {
 	verb.NoHooks
 	matcher
 	rows     *table.Latest
-	computed bool // the table is not a source
+	computed bool // the table's changes are inserts and retractions, not a source's raw changes
 	timed    bool // the stream has event time
 	waiting  *rowbuffer.Queue
 	loaded   bool
@@ -67,7 +67,7 @@ func (j *lookupJoin) TableLoaded(out operators.Output) error {
 	return j.drain(out)
 }
 
-// Watermark does not pass the rows that wait.
+// Watermark first joins the waiting rows if it can, so that the watermark does not overtake them.
 func (j *lookupJoin) Watermark(_ int64, out operators.Output) error { return j.drain(out) }
 
 func (j *lookupJoin) drain(out operators.Output) error {
@@ -82,10 +82,10 @@ func (j *lookupJoin) drain(out operators.Output) error {
 // HoldRows makes all stream rows wait for JoinHeld. The engine calls it if the stream feeds the table.
 func (j *lookupJoin) HoldRows() { j.holding = true }
 
-// HeldRows returns the end of the queue, and whether it has any row.
+// HeldRows returns the position of the queue's end, and whether any row waits.
 func (j *lookupJoin) HeldRows() (end int64, waiting bool) { return j.waiting.End(), !j.waiting.Empty() }
 
-// JoinHeld joins the rows before an earlier end of the queue.
+// JoinHeld joins the waiting rows before end, a position that HeldRows has returned.
 func (j *lookupJoin) JoinHeld(end int64, out operators.Output) error {
 	if j.waiting.Empty() {
 		return nil
@@ -99,7 +99,8 @@ func (j *lookupJoin) Complete(reading int64) error { return j.afterSnapshot(j.ro
 // Merge implements operators.Merger.
 func (j *lookupJoin) Merge(reading int64) error { return j.afterSnapshot(j.rows.Merge(reading)) }
 
-// afterSnapshot indexes the rows of a snapshot, unless applying it has failed.
+// afterSnapshot indexes the rows of a snapshot. err is the result of applying the snapshot, and is returned if it is
+// not nil.
 func (j *lookupJoin) afterSnapshot(err error) error {
 	if err != nil {
 		return err

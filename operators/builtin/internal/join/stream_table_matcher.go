@@ -10,20 +10,20 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// matcher looks stream rows up in a table and emits the results.
+// matcher looks stream rows up in a table and emits the results. It is the part that lookupJoin and temporalJoin share.
 type matcher struct {
 	*lister
 	operator.Uses
-	stream int // index of the input
+	stream int // the index of the input that is the stream
 	schema *columnar.Schema
-	on     []int // columns of the stream that are matched
-	key    []int // those of them by which it is partitioned
+	on     []int // the stream's `on` columns
+	key    []int // the `on` columns by which the stream is partitioned
 	outer  bool  // unmatched stream rows are emitted
 	table  joinedTable
 	out    matches
 
-	index      *table.Index // nil if on is the table's key
-	candidates *candidates  // nil if a row's only candidate is its match, and pairs are emitted
+	index      *table.Index // nil if `on` is the table's key
+	candidates *candidates  // nil if `on` is the table's key, there is no `where`, and pairs are emitted
 	burst      burst        // grows only with an index
 }
 
@@ -35,7 +35,7 @@ type joinedTable interface {
 	Row(n int) (row []byte, ok bool)
 }
 
-// State spaces of a join with a table. Those below belong to the table.
+// State spaces of a stream-table join. The lower spaces belong to the table.
 const (
 	waitingSpace  = 3
 	releasedSpace = 4
@@ -49,7 +49,8 @@ func (j *matcher) withIndex(fn func(*table.Index) error) error {
 	return fn(j.index)
 }
 
-// applyTableChanges passes changes of the table to apply, by the table's key.
+// applyTableChanges calls apply with a batch of the table's changes, keyed by the table's key. It also updates the
+// index, if the matcher has one.
 func (j *matcher) applyTableChanges(b *columnar.Batch, apply func(*columnar.Batch) error) error {
 	if j.index == nil {
 		return apply(b)
@@ -104,17 +105,17 @@ type matches struct {
 	cols   []*columnar.Buffer
 	table  []*columnar.Buffer // the table's columns among cols, in table order
 	rows   []int32
-	bytes  int // of their matches
+	bytes  int // the size of the matches of rows
 	times  []int64
 	before []int64
 	pos    columnar.Positions
 	traces columnar.Traces
 	batch  columnar.Batch
 
-	// repeated holds the long values of the stream's batch if a row can have several results. Their size
-	// then counts, and the results have no position.
+	// repeated is set if a stream row can have several results. It holds the variable-size values of the stream's
+	// batch, which then count toward bytes. Such results have no position.
 	repeated *table.Encoded
-	stamped  bool // the stream's rows are those of a commitJoin
+	stamped  bool // the join is a commitJoin, so the rows' own times are in extra columns; see ownTimes
 }
 
 func newMatches(shape *pairShape, stream int) matches {

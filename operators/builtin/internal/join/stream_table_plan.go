@@ -11,8 +11,9 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// planWithTable plans a stream-table join. A source table with versions is joined as of each
-// row's commit if they share a changefeed, and else of its event time. Any other table, or a stream without event time, makes it a lookup.
+// planWithTable plans a stream-table join, and chooses one of three operators. If a source table with versions shares a
+// changefeed with the stream, a commitJoin joins each row as of its commit. Otherwise a temporalJoin joins such a table
+// as of each row's event time. Any other table, or a stream without event time, gets a lookupJoin.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	stream, other := 0, 1
 	if in.Tables[0] != nil {
@@ -60,8 +61,9 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		for _, name := range in.Tables[other].Key {
 			key = append(key, in.Inputs[other].Index(name))
 		}
-		// A raw change names only the key of the row that it replaces, so only key columns can partition the
-		// join. A stream without event time gains nothing by that, and gets the retractions of the table.
+		// A source's raw change names only the key of the row that it replaces, so only key columns can partition a
+		// join that reads raw changes. A stream without event time gains nothing from raw changes. So unless all `on`
+		// columns are in the key, its join reads the table's inserts and retractions instead.
 		within := withinKey(on, other, in.Tables[other].Key)
 		if changes = changes && (timed || len(within[0].Names) == len(on[0].Names)); changes {
 			routed = within
@@ -88,7 +90,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Changes[other] = true
 	}
 	if timed && changes {
-		plan.Class, plan.SetClass = operators.Exact, true // package dsl lowers it for a file that is read again
+		plan.Class, plan.SetClass = operators.Exact, true // package dsl lowers the class for a file that is read again
 	}
 	if timed && (!plan.Lookup || lateness > 0) {
 		plan.Timing = verb.PointTiming(lateness, 0)
@@ -102,8 +104,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		}
 		plan.Keeps += "; the stream's rows until the table has caught up to their time"
 	}
-	// Each join keeps the layout under which version 1 stored it. That version held a derived
-	// table's rows without times, which makes them valid since ever.
+	// Each kind of join keeps the layout under which state version 1 stored it. That version held a derived table's
+	// rows without times, which makes them valid from the beginning of time.
 	if timed && changes && !derived && !in.ByCommit {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[other])
 	}
@@ -160,7 +162,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	return where.describe(plan), nil
 }
 
-// withinKey returns the pairs of `on` columns in which that of the table belongs to its key.
+// withinKey returns the pairs of `on` columns whose column on the table's side belongs to the table's key.
 func withinKey(on [2]verb.Key, table int, key []string) [2]verb.Key {
 	within := [2]verb.Key{{Names: []string{}}, {Names: []string{}}}
 	for i, name := range on[table].Names {

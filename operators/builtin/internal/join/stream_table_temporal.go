@@ -17,12 +17,13 @@ import (
 
 // temporalJoin joins each stream row with a table as of the row's event time.
 //
-// A row is buffered until the table's watermark passes it. The release progress is
-// persisted: a restart resets the watermark, and a late row must not be buffered in a range
+// A row is buffered until the table's watermark passes it, and is then released, that is, joined. The time up to which
+// rows have been released is stored: a restart resets the watermark, and a late row must not be buffered in a range
 // that was already released.
 //
-// After a dated table's backlog, very many rows and versions can be due at once. If the versions are on disk, a
-// lookup reads all from the horizon to its time. So the rows are then joined in order, and the horizon moves with them.
+// A dated table (see operators.Plan.Dated) begins with all versions that its source holds, so very many rows and
+// versions can be due at once. If the versions are on disk, a lookup reads all versions from the table's horizon to the
+// lookup's time. So the rows are then joined in order of time, and the horizon moves with them.
 type temporalJoin struct {
 	verb.NoHooks
 	matcher
@@ -31,10 +32,10 @@ type temporalJoin struct {
 	view                *statestore.View
 	rows                *rowbuffer.Rows    // buffered stream rows
 	released            *statestore.Tables // release progress, by state partition
-	tableWatermark      int64              // the table's watermark
+	tableWatermark      int64              // the highest that TableWatermark has received
 	expectedWatermark   int64              // see ExpectWatermark
-	watermarkUnfinished bool               // a watermark is unfinished, and its repetition joins the rows that arrive meanwhile
-	saved               int64              // the value of known last written to released
+	watermarkUnfinished bool               // a watermark call will be repeated, and will join the rows that arrive meanwhile
+	saved               int64              // the value of tableWatermark that was last written to released
 	releasedAtOpen      map[int32]int64    // the contents of released at Open
 	now                 []int32            // rows that need not wait
 	wait                []int32
@@ -101,7 +102,8 @@ func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 	return j.rows.Add(b.Select(j.wait))
 }
 
-// joinNow joins rows that need not wait for the table. Those that the burst has no room for wait all the same.
+// joinNow joins rows that need not wait for the table. It still buffers the rows for which the burst has no room, and
+// all rows while a watermark is unfinished.
 func (j *temporalJoin) joinNow(b *columnar.Batch, out operators.Output) error {
 	if j.watermarkUnfinished {
 		return j.rows.AddDue(b)
@@ -128,8 +130,8 @@ func (j *temporalJoin) Reread(at int64, step *reread.Step, inSource func(string)
 	return j.versions.Reread(step, inSource, func(filter table.KeyFilter) error { return j.versions.Truncate(at, filter) })
 }
 
-// ExpectWatermark takes the watermark that the inputs have reached, before Watermark can be called with it.
-// The engine calls it for a dated table.
+// ExpectWatermark records the watermark that the inputs have reached, before Watermark can be called with it. The
+// engine calls it for a dated table.
 func (j *temporalJoin) ExpectWatermark(t int64) { j.expectedWatermark = t }
 
 // TableWatermark implements operators.TableWatcher.
@@ -138,12 +140,14 @@ func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
 	return j.recordUnfinished(j.release(t, out))
 }
 
-// recordUnfinished sets j.behind from the result of a watermark, and returns that.
+// recordUnfinished sets j.watermarkUnfinished from err, the result of handling a watermark, and returns err. Only a
+// dated table whose versions are on disk turns the flag on.
 func (j *temporalJoin) recordUnfinished(err error) error {
 	j.watermarkUnfinished = errors.Is(err, operators.ErrUnfinished) && (j.watermarkUnfinished || j.versions.DatedOnDisk())
 	return err
 }
 
+// release joins the buffered rows before t. It can return operators.ErrUnfinished.
 func (j *temporalJoin) release(t int64, out operators.Output) error {
 	return j.rows.ReleaseWhile(t, func(b *columnar.Batch) (int, error) {
 		if !j.versions.DatedOnDisk() {
@@ -176,7 +180,8 @@ func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
 	return j.recordUnfinished(j.versions.Advance(t))
 }
 
-// SearchDue implements operator.DueSearcher. A quiet table's watermark is just ahead of its stream's.
+// SearchDue implements operator.DueSearcher. The offset is -1 because an idle table's watermark is just ahead of its
+// stream's watermark.
 func (j *temporalJoin) SearchDue(s *forecast.Search) error { return j.rows.SearchDue(s, -1) }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results.
@@ -191,7 +196,7 @@ func (j *temporalJoin) FlushEpoch(out operators.Output) error {
 	return cmp.Or(j.save(), left)
 }
 
-// save ends the epoch's burst, and writes what is only in memory to state.
+// save resets the burst for the next epoch, and writes the release progress, the index and the buffered rows to state.
 func (j *temporalJoin) save() error {
 	j.burst.bytes = 0
 	if j.tableWatermark > j.saved && j.tableWatermark != columnar.MaxTime {

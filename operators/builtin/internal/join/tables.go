@@ -15,9 +15,10 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// tablesJoin runs a many-to-one join of two tables, each in its own state space. The single
-// side is keyed by the `on` values, the many side by those plus its own key, so all matches
-// of a row share a prefix. Rows are stored in encoded form, with the columns that are wanted.
+// tablesJoin runs a join of two tables, each in its own state space. This file holds the many-to-one case, in which
+// `on` is the key of one table, the single side. The other table is the many side. In state the single side is keyed by
+// the `on` values, and the many side by the `on` values plus its own key, so all matches of a row share a prefix. Rows
+// are stored in encoded form, with the columns that are wanted.
 //
 // At the end of an epoch, each many-side row that changed, or whose match did, retracts its
 // old result and emits the new one. See applyBoth for two many sides, and burst for changes that
@@ -30,28 +31,28 @@ type tablesJoin struct {
 	tables  [2]*statestore.Tables // by input
 	changes [2]table.NetChanges
 	ids     [2]*rowIDs // nil for a table
-	columns [2][]int   // those of a stored row, by input
-	stored  [2][]int   // the columns of a many side's key in state
+	columns [2][]int   // by input: the columns of a stored row
+	stored  [2][]int   // by input: the columns of its state key, if it is a many side
 	onKinds []columnar.Kind
 	matches matchIndex
 	keys    table.Encoded
 	rows    table.Encoded
-	traces  table.Traces // of this epoch, with the input as label
+	traces  table.Traces // the epoch's trace contexts, with the input as label
 
 	burst    burst
-	resumed  [2]bool            // by input: it has deferred changes, so its stored rows lag behind the retractions
+	resumed  [2]bool            // by input: it has deferred changes, so a retraction need not equal the stored row
 	deferred [2]deferredChanges // by input
 
-	unchecked *rowChanges    // nil without a condition
-	counts    [2]*pairCounts // by input; nil unless it is counted
-	scanning  bool           // the pairs are not new, so they are not counted, and their failures not reported
+	unchecked *rowChanges    // the changes that wait for `where`; nil without a condition
+	counts    [2]*pairCounts // by input; nil unless counted is set for the input
+	scanning  bool           // in a scan, pairs are not new: they are not counted, and failures are not reported
 
 	out        table.Changes
-	into       [2][]*columnar.Buffer // of out, by input and stored column
-	own        [2][]*columnar.Buffer // of out, by input: those that only this input supplies
-	paired     []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
-	scratch    []*columnar.Buffer    // those buffers
-	singles    []statestore.Slot     // by changed key of the single side
+	into       [2][]*columnar.Buffer // the buffers of out, by input and stored column
+	own        [2][]*columnar.Buffer // by input: the buffers of out that only this input fills
+	paired     []*columnar.Buffer    // like into for the single side, but with scratch buffers for the `on` columns
+	scratch    []*columnar.Buffer    // the scratch buffers in paired
+	singles    []statestore.Slot     // by changed key of the single side: its slot
 	hasMatch   bool                  // the change that is being applied has had a match
 	done       []bool                // by changed key of the single side: its results have been emitted
 	matchSlots []statestore.Slot
@@ -117,7 +118,8 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
 	if input != j.many && !j.full && !j.counted[input] {
-		// Null equals nothing, except in a full join: the two rows alone would have the same key.
+		// Null equals nothing, except in a full join by both keys: there the two unmatched rows would have the same
+		// key.
 		j.sel = slices.DeleteFunc(slices.AppendSeq(j.sel[:0], b.Selected()), func(i int32) bool { return hasNull(b, j.on[input], i) })
 		if len(j.sel) == 0 {
 			return nil
@@ -141,7 +143,8 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 	return j.traces.Add(int64(input), b, &keys, nil)
 }
 
-// rowUpdate is a single-side row before and after the epoch.
+// rowUpdate is an encoded row before and after the epoch; nil means that there is no row. It is usually a row of the
+// single side.
 type rowUpdate struct{ was, is []byte }
 
 // FlushEpoch implements operators.EpochFlusher.
@@ -173,8 +176,9 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 
 // applyManyToOne stores the changes of both sides and emits their results.
 //
-// The single side goes first, since the many side must know which of its changes are deferred. But it keeps its
-// old rows until the end. A full join multiplies nothing, and needs to know which single rows are left alone.
+// The single side goes first, since the many side must know which single-side changes are deferred. But the single side
+// keeps its old rows in state until the end. In a full join the many side goes first: such a join has no extra results
+// to defer, and must know which single-side rows remain unmatched.
 func (j *tablesJoin) applyManyToOne(out operators.Output) error {
 	n, single := &j.changes[1-j.many], j.tables[1-j.many].At(0)
 	j.done, j.singles = append(j.done[:0], make([]bool, n.Len())...), slices.Grow(j.singles[:0], n.Len())[:n.Len()]
@@ -204,7 +208,8 @@ func (j *tablesJoin) applyManyToOne(out operators.Output) error {
 	return nil
 }
 
-// newRow returns the row that a changed key of an input gets in place of the stored one.
+// newRow returns the new row of the changed key k of an input, or nil for a delete. It also checks the key's retraction
+// against had, the stored row; see operator.Strays.
 func (j *tablesJoin) newRow(input int, k int32, had []byte) []byte {
 	retracted, row := j.changes[input].Rows(k)
 	if !j.resumed[input] {
@@ -220,7 +225,8 @@ const (
 	diskChunkKeys = 16384
 )
 
-// eachChunk upserts the changed keys of an input from one on, some at a time, and calls apply with their slots.
+// eachChunk upserts the changed keys of an input in chunks, starting at the key with index from. It calls apply with
+// each chunk's keys and their slots.
 func (j *tablesJoin) eachChunk(input int, from int32, apply func(keys []int32, slots []statestore.Slot) error) error {
 	n, size := &j.changes[input], chunkKeys
 	if j.tables[0].At(0).Partial() || j.tables[1].At(0).Partial() {
@@ -297,7 +303,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 	return nil
 }
 
-// emitSingle emits what a change of the single side does to the many-side rows that have not changed themselves.
+// emitSingle emits the results of a change of the single side with the many-side rows that have not changed themselves.
 func (j *tablesJoin) emitSingle(k int32, slot statestore.Slot, out operators.Output) error {
 	j.singles[k] = slot
 	if j.done[k] {
@@ -313,8 +319,8 @@ func (j *tablesJoin) emitSingle(k int32, slot statestore.Slot, out operators.Out
 	return j.emit(nil, nil, p, out)
 }
 
-// emitMatches calls emitPage for the rows of the many side that have some `on` values. Those on disk stay
-// where they are, so there can be any number of them.
+// emitMatches calls emitPage for the rows of the many side that have the given `on` values. Rows on disk are not loaded
+// into the table, so there can be any number of them.
 func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []byte, p rowUpdate, out operators.Output) (err error) {
 	if !many.Partial() {
 		if j.matchSlots, err = j.matches.find(j.matchSlots[:0], many, on); err != nil {
@@ -332,7 +338,7 @@ func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []b
 	return c.Err()
 }
 
-// emitPage emits the results of a changed partner with the unchanged rows in some slots.
+// emitPage emits the results of the changed single-side row p with the unchanged many-side rows in some slots of page.
 func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p rowUpdate, out operators.Output) error {
 	changes := &j.changes[j.many]
 	page.PrefetchBlobs(slots)
@@ -351,7 +357,8 @@ func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p
 	return nil
 }
 
-// addToBurst counts the results of a changed row with one of its matches.
+// addToBurst adds to the burst the results of the changed row p with one of its matches. The row's first match does not
+// count.
 func (j *tablesJoin) addToBurst(p rowUpdate, match []byte) {
 	if j.hasMatch {
 		j.burst.add(len(p.was) + len(p.is) + 2*len(match))
@@ -368,7 +375,8 @@ func store(t *statestore.Table, s statestore.Slot, word int, row []byte) error {
 	return t.SetBlob(s, 0, row)
 }
 
-// emitChecked is emit for partners that satisfy the condition.
+// emitChecked is the part of emit that follows `where`: it retracts the result of before and p.was, and inserts the
+// result of after and p.is. A single-side row that did not satisfy `where` must be nil in p.
 func (j *tablesJoin) emitChecked(before, after []byte, p rowUpdate, out operators.Output) error {
 	if err := j.out.Reserve(2, out); err != nil {
 		return err

@@ -12,14 +12,14 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// deferredChanges holds the changes of one table that a join has not applied yet. Its results are always
-// the join of the rows that it has applied.
+// deferredChanges holds the changes of one input table that a join has postponed because its burst was full. The join's
+// result is always the join of the rows that it has applied.
 type deferredChanges struct {
 	view      *statestore.View
 	tables    *statestore.Tables
-	remaining bool // some remain after this epoch
-	// applied is the number of changes that the last epoch had room for. The next one takes twice as many
-	// out of state, since it must put back those that do not fit.
+	remaining bool // some changes are still deferred after this epoch
+	// applied is the number of changes that the last epoch had room for. The next epoch takes only twice as many out of
+	// state, since it must put back the changes that do not fit.
 	applied int
 
 	keys   statekey.Builder
@@ -28,17 +28,18 @@ type deferredChanges struct {
 	cursor statestore.Cursor
 }
 
-// deferredChange is a key with its new row, which is nil for a delete, or with a change of its count.
+// deferredChange is one postponed change. In a tablesJoin it has the key's new row, which is nil for a delete. In an
+// existenceJoin it has delta, the change of an element's count.
 type deferredChange struct {
 	partition       int32
 	key, row, trace []byte
 	delta           uint64
 }
 
-// deferredSpace is the state space of the first input's deferred changes.
+// deferredSpace is the state space of the left input's deferred changes; the right input uses the next.
 const deferredSpace = 2
 
-// leastResumed is how many changes an epoch takes out of state at least.
+// leastResumed is the lowest limit on the number of changes that an epoch takes out of state.
 const leastResumed = 16
 
 func (d *deferredChanges) open(v *statestore.View, input int) (err error) {
@@ -49,7 +50,7 @@ func (d *deferredChanges) open(v *statestore.View, input int) (err error) {
 
 func (d *deferredChanges) any() bool { return d.tables.Lookup(0) != nil }
 
-// put stores a change of a key that has none in state.
+// put stores a change. Its key must not have a deferred change already.
 func (d *deferredChanges) put(c deferredChange) error {
 	t := d.tables.At(0)
 	slot, err := d.keys.UpsertOne(t, c.partition, c.key)
@@ -60,7 +61,8 @@ func (d *deferredChanges) put(c deferredChange) error {
 	return errors.Join(t.SetBlob(slot, 0, c.row), t.SetBlob(slot, 1, c.trace))
 }
 
-// removeKeys removes the changes of some keys, and calls fn with the index in sel and the delta of each.
+// removeKeys removes the deferred changes of the keys in sel. For each change, it calls fn with the key's index in sel
+// and the change's delta.
 func (d *deferredChanges) removeKeys(keys *statestore.Keys, sel []int32, fn func(i int, delta uint64)) error {
 	t := d.tables.At(0)
 	d.slots = slices.Grow(d.slots[:0], len(sel))[:len(sel)]
@@ -74,7 +76,8 @@ func (d *deferredChanges) removeKeys(keys *statestore.Keys, sel []int32, fn func
 	return err
 }
 
-// resume removes the changes for one epoch, and calls fn with each. A change is valid during the call.
+// resume removes as many changes from state as one epoch should apply, and calls fn with each. A change is valid during
+// the call.
 func (d *deferredChanges) resume(fn func(deferredChange) error) error {
 	t := d.tables.At(0)
 	c := &d.cursor
@@ -100,7 +103,8 @@ func (d *deferredChanges) resume(fn func(deferredChange) error) error {
 	return c.Err()
 }
 
-// resume adds deferred changes of an input to the epoch's. A newer change of a key replaces its deferred one.
+// resume adds some deferred changes of an input to the epoch's changes. A newer change of a key replaces the key's
+// deferred change.
 func (j *tablesJoin) resume(input int) error {
 	d, n := &j.deferred[input], &j.changes[input]
 	if j.resumed[input] = d.any(); !j.resumed[input] {
@@ -116,8 +120,8 @@ func (j *tablesJoin) resume(input int) error {
 	})
 }
 
-// applyUntilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
-// defers the others, which then count as unchanged; but see mustApply.
+// applyUntilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It defers the
+// remaining changes, and their keys then count as unchanged in this epoch. mustApply has the exceptions.
 func (j *tablesJoin) applyUntilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
 	d := &j.deferred[input]
 	n := &j.changes[input]
@@ -162,7 +166,7 @@ func (j *tablesJoin) applyUntilFull(input int, apply func(k int32, slot statesto
 	return j.eachChanged(input, from, apply)
 }
 
-// removeEmpty removes the keys that were upserted for a row that they have not got.
+// removeEmpty removes the slots that hold no row. They were upserted for changes that are now deferred.
 func removeEmpty(t *statestore.Table, slots []statestore.Slot) error {
 	for _, s := range slots {
 		if t.Blob(s, 0) == nil {
@@ -174,7 +178,7 @@ func removeEmpty(t *statestore.Table, slots []statestore.Slot) error {
 	return nil
 }
 
-// changed reports whether a key has a change.
+// changed reports whether n has a net change for key.
 func changed(n *table.NetChanges, key []byte) bool {
 	if n.Len() == 0 {
 		return false
@@ -183,8 +187,9 @@ func changed(n *table.NetChanges, key []byte) bool {
 	return k >= 0 && n.Changed(k)
 }
 
-// resume adds deferred changes of counts to the right table: all those of elements that have changed again, whose
-// counts could otherwise be negative, and some others.
+// resume adds deferred deltas to the counts of the right table's elements. It first adds the delta of every element
+// that has changed again in this epoch, whose count could otherwise be negative. It then adds as many other deltas as
+// one epoch should apply.
 func (j *existenceJoin) resume(operators.Output) error {
 	if !j.deferred.any() {
 		return nil

@@ -17,8 +17,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// planExistence plans keep: matched or unmatched for two tables. The result is a part of the left table,
-// so neither side needs to be matched by its key.
+// planExistence plans `keep: matched` or `keep: unmatched` for two tables. The result is a subset of the left table, so
+// `on` need not be the key of either side.
 func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*operators.Plan, error) {
 	left, keep := in.Tables[0], in.Config.Get("keep").Text
 	if left.Key == nil {
@@ -63,8 +63,9 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 
 // existenceJoin keeps the rows of the left table that have a match in the right one, or those that have none.
 //
-// Right rows that agree in `on` and in what the condition reads are one element. Each left row counts the
-// elements that it matches, so a change of the right table concerns it only if an element appears or vanishes:
+// Right rows that agree in `on` and in the columns that `where` reads are stored as one element. Each left row counts
+// the elements that it matches, so a change of the right table affects a left row only if an element appears or
+// vanishes. State has two tables:
 //
 //	left    `on` values, key -> the number of matching elements, and the row
 //	right   `on` values, values for the condition -> the number of rows
@@ -73,26 +74,26 @@ type existenceJoin struct {
 	operator.Strays
 	*lister
 	narrowing
-	matched         bool
-	columns, stored []int // of the left input: those of a stored row, and of its key
-	on, element     []int // of the right input
+	matched         bool  // `keep: matched`, as opposed to `keep: unmatched`
+	columns, stored []int // left columns: the columns of a stored row, and of its state key
+	on, element     []int // right columns: the `on` columns, and the columns of an element
 	onKinds         []columnar.Kind
 	condition       *condition
 	where           *encodedPairs // nil without a condition
 
 	left, right *statestore.Tables
 	changes     table.NetChanges // of the left table
-	ids         *rowIDs          // nil unless that is a stream
-	traces      table.Traces     // of this epoch, with the input as label
+	ids         *rowIDs          // nil unless the left input is a stream
+	traces      table.Traces     // the epoch's trace contexts, with the input as label
 	out         table.Changes
-	into        []*columnar.Buffer // of out, by stored column
+	into        []*columnar.Buffer // the buffers of out, by stored column
 
 	burst    burst
-	deferred deferredChanges // changes of the counts of right
+	deferred deferredChanges // deferred changes of the counts in right
 	elements statekey.Builder
 
 	counted statekey.Builder // left rows whose count changes if the condition holds
-	deltas  []int64          // parallel to them
+	deltas  []int64          // parallel to counted: +1 or -1
 
 	keys, rows table.Encoded
 	reader     table.PrefixReader
@@ -160,8 +161,8 @@ func (j *existenceJoin) FlushEpoch(out operators.Output) error {
 	return cmp.Or(j.out.Flush(out), unfinished(j.deferred.remaining))
 }
 
-// applyRight counts the elements that have appeared or vanished, for the left rows that have not changed.
-// Once the burst is full, such an element gets its old count back, and the difference is deferred.
+// applyRight finds the elements that have appeared or vanished, and updates the counts of the unchanged left rows that
+// they match. Once the burst is full, such an element gets its old count back, and the difference is deferred.
 func (j *existenceJoin) applyRight(out operators.Output) error {
 	right := j.right.At(0)
 	var was *statestore.Table
@@ -244,7 +245,8 @@ func (j *existenceJoin) applyLeft(out operators.Output) error {
 	return nil
 }
 
-// addPair notes that a pair of a left row and an element has appeared or, with retract, vanished.
+// addPair queues a pair of a left row and an element that has appeared or, with retract, vanished. It calls applyPairs
+// when it has a full batch.
 func (j *existenceJoin) addPair(partition int32, key []byte, pair [2][]byte, retract bool, out operators.Output) error {
 	j.counted.Add(partition, key, nil)
 	j.deltas = append(j.deltas, 1)
@@ -262,7 +264,7 @@ func (j *existenceJoin) addPair(partition int32, key []byte, pair [2][]byte, ret
 	return j.applyPairs(out)
 }
 
-// applyPairs applies the offered pairs that match to their left rows.
+// applyPairs evaluates `where` for the queued pairs, and updates the count of the left row of each pair that matches.
 func (j *existenceJoin) applyPairs(out operators.Output) (err error) {
 	keys, pairs, slots := j.counted.Args()
 	if j.where != nil {
@@ -311,7 +313,7 @@ func (j *existenceJoin) emitChanged(out operators.Output) error {
 	return nil
 }
 
-// emit retracts a row and adds another. Either can be nil.
+// emit retracts the row before and inserts the row after. Either can be nil.
 func (j *existenceJoin) emit(before, after []byte, out operators.Output) error {
 	if err := j.out.Reserve(2, out); err != nil {
 		return err

@@ -7,13 +7,14 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// If the result has both keys, a tablesJoin stores the right table as it does the left, which
-// takes the part of the many side. Each pair is a row of the result; tables_outer.go adds the unmatched rows.
+// This file holds the many-to-many case of a tablesJoin, in which the result has the keys of both tables. The left
+// table takes the part of the many side, and the right table is stored in the same way: by its `on` values and its key.
+// Each pair is a row of the result; tables_outer.go adds the unmatched rows.
 
 // applyBoth stores the changes of both sides and emits their results.
 func (j *tablesJoin) applyBoth(out operators.Output) error {
-	// The left side must know which right changes are deferred, so their results are counted beforehand. That
-	// also stores new right keys, without rows, so that a changed left row meets them too.
+	// The left side must know which right changes are deferred, so the results of the right changes are measured first.
+	// That also stores new right keys, without rows, so that a changed left row finds them too.
 	if err := j.applyUntilFull(1, j.measureRight); err != nil {
 		return err
 	}
@@ -23,7 +24,8 @@ func (j *tablesJoin) applyBoth(out operators.Output) error {
 	return j.eachChanged(1, 0, func(k int32, slot statestore.Slot) error { return j.applyRow(1, k, slot, out) })
 }
 
-// measureRight adds to the burst what a change of the right side does to the stored left rows.
+// measureRight adds to the burst the results that a change of the right side has with the stored left rows. It emits
+// nothing.
 func (j *tablesJoin) measureRight(k int32, slot statestore.Slot) error {
 	changes := &j.changes[1]
 	key, own := changes.Keys.Key(k), rowUpdate{was: j.tables[1].At(0).Blob(slot, 0)}
@@ -35,8 +37,9 @@ func (j *tablesJoin) measureRight(k int32, slot statestore.Slot) error {
 	})
 }
 
-// mustApply reports whether a change of the left side is applied although the burst is full; see keysMove. So is one
-// with a single match or none: it adds nothing to the burst, and deferring it costs more than applying it.
+// mustApply reports whether a change of the left side is applied although the burst is full. That holds for a delete if
+// keysMove is set. It also holds for a change with at most one match, which adds nothing to the burst and costs more to
+// defer than to apply.
 func (j *tablesJoin) mustApply(c deferredChange) (bool, error) {
 	if c.row == nil && j.keysMove {
 		return true, nil
@@ -49,8 +52,8 @@ func (j *tablesJoin) mustApply(c deferredChange) (bool, error) {
 	return matches < 2, err
 }
 
-// applyRow stores the change of a key in its slot, and emits what becomes of its pairs. If both rows of a
-// pair have changed, that is done for the left one.
+// applyRow stores the change of key k in its slot, and emits the changes of the row's pairs. If both rows of a pair
+// have changed, the call for the left row emits the pair.
 func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out operators.Output) error {
 	rows := j.tables[input].At(0)
 	changes := &j.changes[input]
@@ -87,7 +90,7 @@ func (j *tablesJoin) eachMatch(input int, partition int32, on []byte, fn func(ke
 	rest := on
 	for i := range j.onKinds {
 		size := columnar.KeyLen(rest, j.onKinds[i:i+1])
-		if size == 1 { // only null has nothing after its tag
+		if size == 1 { // only null is encoded in a single byte
 			return nil
 		}
 		rest = rest[size:]

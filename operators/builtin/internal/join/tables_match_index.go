@@ -10,14 +10,14 @@ import (
 
 // matchIndex finds the rows of a join's many side by their `on` values, with which their keys begin.
 //
-// Table.Under does that too, but keeps the table sorted, which costs a binary search through cold
-// memory for each insert and delete. This is a hash table of doubly linked chains, in memory only.
-// It is built when a lookup needs it and dropped when the table outgrows it, so it costs nothing
-// while the other side does not change. It serves only a table that is all in memory.
+// Table.Under does that too, but keeps the table sorted, which costs a binary search through cold memory for each
+// insert and delete. A matchIndex is a hash table of doubly linked chains, in memory only. It is built when a lookup
+// needs it and dropped when the table outgrows it, so it costs nothing while the other side does not change. It serves
+// only a table that is all in memory.
 type matchIndex struct {
 	view      *statestore.View
 	family    *statestore.Tables
-	evictions uint64            // of family, at the last check
+	evictions uint64            // family's count of evictions at the last check
 	heads     []statestore.Slot // by hash; nil if the index is not built
 	links     []matchLink       // by row number; as long as heads
 	key       []byte
@@ -26,7 +26,7 @@ type matchIndex struct {
 // matchLink holds a row's neighbours in its chain; 0 is none.
 type matchLink struct{ previous, next statestore.Slot }
 
-// matchIndexBytes is the size of an element of heads and one of links.
+// matchIndexBytes is the size of one element of heads plus one element of links.
 const matchIndexBytes = 12
 
 // check drops the index if an eviction has invalidated its slots. Call it first in each epoch.
@@ -42,7 +42,7 @@ func (x *matchIndex) drop() {
 	x.heads, x.links = nil, nil
 }
 
-// find appends the slots of the rows whose `on` values are those given.
+// find appends to dst the slots of the rows that have the given `on` values. It builds the index if necessary.
 func (x *matchIndex) find(dst []statestore.Slot, t *statestore.Table, on []byte) ([]statestore.Slot, error) {
 	if x.heads == nil {
 		if err := x.build(t); err != nil {
@@ -69,7 +69,8 @@ func (x *matchIndex) build(t *statestore.Table) error {
 	return x.view.Charge(int64(matchIndexBytes * size))
 }
 
-// update notes the change of the row in a slot, before it is stored.
+// update adds the row in slot s to the index if it is new, and removes it if it is deleted. Call it before the change
+// is stored.
 func (x *matchIndex) update(t *statestore.Table, s statestore.Slot, on []byte, row rowUpdate) {
 	switch {
 	case row.was == nil && row.is != nil:
@@ -79,7 +80,7 @@ func (x *matchIndex) update(t *statestore.Table, s statestore.Slot, on []byte, r
 	}
 }
 
-// add notes a new row.
+// add links a new row into its chain. If the row's number does not fit, it drops the index instead.
 func (x *matchIndex) add(t *statestore.Table, s statestore.Slot, on []byte) {
 	if t.Number(s) >= len(x.links) {
 		if x.heads != nil {
@@ -95,7 +96,7 @@ func (x *matchIndex) add(t *statestore.Table, s statestore.Slot, on []byte) {
 	*head = s
 }
 
-// remove forgets a row.
+// remove unlinks a row from its chain.
 func (x *matchIndex) remove(t *statestore.Table, s statestore.Slot, on []byte) {
 	if x.heads == nil {
 		return

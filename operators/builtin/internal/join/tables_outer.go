@@ -10,28 +10,30 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An outer join whose result has both keys is the inner join of applyBoth, plus the rows that are in no pair. Each
-// row of a kept side stores the number of its pairs, so that losing one needs no search for another. Unmatched rows
-// are emitted after all pairs, from the undo log: a row whose match comes in the same epoch never shows without it.
+// An outer join whose result has the keys of both tables is the inner join of applyBoth, plus the rows that are in no
+// pair. Each row of an outer side stores the number of its pairs, so that a row which loses a pair needs no search for
+// another. Unmatched rows are emitted after all pairs, from the undo log. So a row whose match arrives in the same
+// epoch is never emitted as unmatched.
 
 // countedLayout is joinedLayout with the number of a row's pairs in the word pairsWord.
 var countedLayout = statestore.Layout{Words: 3, Blobs: 1}
 
 const pairsWord = 1
 
-// tracesByOn labels the trace contexts by `on` values, for a row whose match has changed.
+// tracesByOn is the label of the trace contexts that are kept by `on` values. They serve a row that has not changed
+// itself, but whose match has.
 const tracesByOn = 2
 
-// pairCounts holds what an epoch adds to the numbers of one side's pairs.
+// pairCounts collects an epoch's changes to the pair counts of one side's rows.
 type pairCounts struct {
 	keys    statekey.Builder
-	deltas  []int64 // parallel to them
+	deltas  []int64 // parallel to keys
 	fields  table.Fields
 	key     []byte
 	changed []statestore.Changed
 }
 
-// countPair notes that a pair has appeared (1) or vanished (-1).
+// countPair records that a pair has appeared (delta 1) or vanished (delta -1), for each side that counts its pairs.
 func (j *tablesJoin) countPair(rows [2][]byte, delta int64) {
 	for input, c := range j.counts {
 		if c == nil || j.scanning {
@@ -49,7 +51,7 @@ func (j *tablesJoin) countPair(rows [2][]byte, delta int64) {
 	}
 }
 
-// apply adds the deltas to the rows that still exist, and forgets them.
+// apply adds the deltas to the counts of the rows that still exist, and empties c.
 func (c *pairCounts) apply(rows *statestore.Table) error {
 	keys, all, slots := c.keys.Args()
 	if err := rows.Fetch(keys, all, slots); err != nil {
@@ -112,7 +114,7 @@ func (j *tablesJoin) scanUnmatched(input int, span statestore.Span, out operator
 	})
 }
 
-// replaceUnmatched retracts an unmatched row and adds another. Either can be nil.
+// replaceUnmatched retracts the unmatched row before and inserts the unmatched row after. Either can be nil.
 func (j *tablesJoin) replaceUnmatched(input int, before, after []byte, out operators.Output) error {
 	err := j.out.Reserve(2, out)
 	for i, row := range [...][]byte{before, after} {

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// sideColumn names the inputs that a row of a full join comes from. It is a part of the key, since an
-// unmatched left row and an unmatched right one can agree in all the rest of it.
+// sideColumn is the column that tells from which inputs a row of a full join comes. It is part of the result's key,
+// since an unmatched left row and an unmatched right row can agree in all other key columns.
 const (
 	sideColumn = "join_side"
 	bothSides  = "both"
@@ -20,9 +20,10 @@ const (
 
 var sideNames = [2]string{keepLeft, keepRight}
 
-// planTables plans a join of two tables. If one is matched by its key, each row of the other has
-// at most one match, and the result has the other's key, unless it keeps the unmatched rows of the first. If both
-// are, a full join without a condition has one row for each key. Any other result has both keys.
+// planTables plans a join of two tables. If `on` is the key of one table, each row of the other table has at most one
+// match. The result then has the other table's key, unless the join keeps the unmatched rows of the first table. If
+// `on` is the key of both tables, a full join without `where` has one row for each key. Any other result has the keys
+// of both tables.
 func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*operators.Plan, error) {
 	c := in.Config
 	keep := c.Get("keep").Text
@@ -86,20 +87,21 @@ func errNoKey(at spec.Pos, side string) error {
 type tablesShape struct {
 	narrowing
 	many   int  // the "many" input of the many-to-one join
-	outer  bool // its unmatched rows are emitted too
-	full   bool // so are those of the other input; both are matched by their keys
+	outer  bool // the unmatched rows of the many side are emitted too
+	full   bool // the unmatched rows of both sides are emitted, and `on` is the key of both
 	pairs  *pairShape
 	where  *condition
 	inputs []*columnar.Schema
-	on     [2][]int // columns
-	key    [2][]int // key columns of a many side
+	on     [2][]int // by input: the `on` columns
+	key    [2][]int // by input: the key columns, if it is a many side
 
 	streams [2]bool // the inputs that get their last column, and key, from rowIDs
 
 	bothMany bool    // the result has both keys; see tables_many_to_many.go
-	counted  [2]bool // then in place of outer and full: the inputs whose unmatched rows are emitted too
-	// keysMove is set if a pair can keep its key under other `on` values, and so in another task. Deletes of left rows are
-	// then never deferred: the pair's retraction would follow its new row by an epoch, and delete that downstream.
+	counted  [2]bool // with bothMany, replaces outer and full: the inputs whose unmatched rows are emitted
+	// keysMove is set if a pair can keep its key while its `on` values change, and so move to another task. Deletes of
+	// left rows are then never deferred: the pair's retraction would follow its new row by an epoch, and delete the new
+	// row downstream.
 	keysMove bool
 }
 
@@ -123,7 +125,7 @@ func (s *tablesShape) planKey(in operators.PlanInput) (key []string, err error) 
 		switch name := s.pairs.schema.Columns[c].Name; {
 		case slices.Contains(key, name):
 		case s.counted[0] || s.counted[1] || s.streams[0] || s.streams[1]:
-			key = append(key, name) // so that no key moves
+			key = append(key, name) // so that no key moves between tasks; see keysMove
 		default:
 			s.keysMove = s.bothMany
 		}

@@ -14,8 +14,8 @@ func (j *tablesJoin) ScanTable(out operators.Output) error {
 	return j.scan(table.AllKeys, table.AllKeys, out)
 }
 
-// scan joins a span of each side. They must cover the same `on` values, and have no Limit. Both sides are
-// stored in the order of those values, so it merges them and keeps neither in memory.
+// scan joins a span of each side. The spans must cover the same `on` values, and have no Limit. Both sides are stored
+// in the order of those values, so scan merges them and keeps neither side in memory.
 func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output) error {
 	j.out.Trace = nil
 	j.begin(true)

@@ -14,7 +14,7 @@ type narrowing struct {
 	reads   [2][]string
 }
 
-// planNarrowing notes the columns that the join itself reads: `on`, those of the condition, and the given keys.
+// planNarrowing lists the columns that the join itself reads: the columns of `on` and `where`, and the given keys.
 func planNarrowing(in operators.PlanInput, on [2]verb.Key, where *condition, keys [2][]string) narrowing {
 	n := narrowing{schemas: in.Inputs}
 	for input, schema := range in.Inputs {
@@ -22,7 +22,7 @@ func planNarrowing(in operators.PlanInput, on [2]verb.Key, where *condition, key
 		for _, c := range where.columns(input) {
 			n.reads[input] = append(n.reads[input], schema.Columns[c].Name)
 		}
-		if len(n.reads[input]) == 0 { // a row without bytes would count as none
+		if len(n.reads[input]) == 0 { // store at least one column: an empty encoded row would be taken for a missing row
 			n.reads[input] = []string{schema.Columns[0].Name}
 		}
 	}
@@ -32,7 +32,8 @@ func planNarrowing(in operators.PlanInput, on [2]verb.Key, where *condition, key
 // Reads implements operator.Narrower.
 func (n narrowing) Reads(input int) []string { return n.reads[input] }
 
-// storedColumns returns the columns in the stored rows of an input, ascending. The IDs of a stream's rows depend on all.
+// storedColumns returns the columns in the stored rows of an input, ascending. A stream stores all columns, because its
+// rows' IDs depend on them.
 func (n narrowing) storedColumns(ctx *operators.Context, input int, stream bool) []int {
 	schema, wanted := n.schemas[input], ctx.WantedOf(input)
 	return slices.DeleteFunc(verb.AllColumns(schema), func(c int) bool {
@@ -41,7 +42,7 @@ func (n narrowing) storedColumns(ctx *operators.Context, input int, stream bool)
 	})
 }
 
-// chooseColumns connects the stored columns with those of the result.
+// chooseColumns decides which columns of each input are stored, and finds the output buffer into which each is decoded.
 func (j *tablesJoin) chooseColumns(ctx *operators.Context) {
 	for i := range j.inputs {
 		j.columns[i] = j.storedColumns(ctx, i, j.streams[i])
@@ -71,7 +72,8 @@ func (j *tablesJoin) chooseColumns(ctx *operators.Context) {
 	}
 }
 
-// chooseColumns connects the stored columns of the left table with those of the result.
+// chooseColumns decides which columns of the left table are stored, and finds the output buffer into which each is
+// decoded.
 func (j *existenceJoin) chooseColumns(ctx *operators.Context) {
 	j.columns = j.storedColumns(ctx, 0, j.ids != nil)
 	for c, buffer := range j.out.Cols {

@@ -2,12 +2,12 @@ package join
 
 import "github.com/millrace/millrace/operators"
 
-// rowChanges holds changes of many-side rows until the condition is evaluated for a batch of them. A
-// partner that does not satisfy it then counts as missing.
+// rowChanges holds changes of many-side rows until `where` is evaluated for a batch of them. A single-side row that
+// does not satisfy `where` then counts as missing.
 type rowChanges struct {
 	pairs *encodedPairs
 	list  []rowChange
-	data  []byte // what list points to
+	data  []byte // backs the byte slices in list
 }
 
 // rowChange holds the arguments of tablesJoin.emit.
@@ -26,7 +26,8 @@ func (w *rowChanges) clone(b []byte) []byte {
 	return w.data[at:]
 }
 
-// emit retracts a many-side row's old result and emits its new one. Call flush after the last.
+// emit retracts a many-side row's old result and emits its new result. before and after are that row, and p is its
+// match. Call flush after the last call of emit.
 func (j *tablesJoin) emit(before, after []byte, p rowUpdate, out operators.Output) error {
 	w := j.unchecked
 	if w == nil {
@@ -46,7 +47,7 @@ func (j *tablesJoin) emit(before, after []byte, p rowUpdate, out operators.Outpu
 	return j.check(out)
 }
 
-// check emits the changes that wait for the condition.
+// check evaluates `where` for the waiting changes, and emits their results.
 func (j *tablesJoin) check(out operators.Output) error {
 	w, trace := j.unchecked, j.out.Trace
 	passed, err := w.pairs.evaluate(out)
@@ -72,7 +73,7 @@ func (j *tablesJoin) check(out operators.Output) error {
 	return err
 }
 
-// begin prepares a series of calls of emit, also after a read that has failed.
+// begin prepares a series of calls of emit. It discards any changes that a failed read has left waiting.
 func (j *tablesJoin) begin(scanning bool) {
 	j.scanning = scanning
 	if w := j.unchecked; w != nil {

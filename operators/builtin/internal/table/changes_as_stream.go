@@ -15,6 +15,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file holds the changes operator, which turns a table's changes into a stream.
+
 func init() { operators.Register(changesSpec) }
 
 //go:embed changes.md
@@ -70,7 +72,8 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 	}, nil
 }
 
-// changesSchema returns the output, and for each column of the table where its old value goes, or -1.
+// changesSchema returns the output schema. oldAt holds, for each column of the table, the index of the output column
+// with its old value, or -1.
 func changesSchema(table *columnar.Schema, key []string, before spec.Value) (output *columnar.Schema, oldAt []int, err error) {
 	columns := append([]columnar.Column{changeColumn}, table.Columns...)
 	for _, c := range table.Columns {
@@ -91,30 +94,30 @@ func changesSchema(table *columnar.Schema, key []string, before spec.Value) (out
 
 // changeStream runs the changes operator.
 //
-// The watermark can stand still for many epochs. So that later operators know the order of a key's results
-// all the same, those have a position: a number that rises with each epoch. State holds the last number of each
-// state partition, and the results that wait for a watermark.
+// A result's event time is the watermark, which can stand still for many epochs. Downstream operators must still know
+// the order of a key's results, so each result has a position: its offset is a number that rises with each epoch. State
+// holds the last such number of each state partition, and the results that wait for the first watermark.
 type changeStream struct {
 	gather
 	output *columnar.Schema
 	timed  bool
 
 	cols     []*columnar.Buffer
-	now, old []*columnar.Buffer // by column of the table; those of old need not be in cols
+	now, old []*columnar.Buffer // by column of the table; a buffer in old is in cols only if `before` outputs it
 	keys     statekey.Builder   // of the rows in cols
 	contexts columnar.Traces
 	batch    columnar.Batch
 
 	view     *statestore.View
 	origin   columnar.Origin
-	number   int64          // of the open epoch
-	numbered map[int32]bool // the state partitions that have used it
+	number   int64          // the offset that the open epoch's results get
+	numbered map[int32]bool // the state partitions that have a result with that offset
 	pos      columnar.Positions
 
 	waiting   *rowbuffer.Queue
 	pruner    *verb.Pruner // lets rows wait through an edit that removes columns
 	flowing   bool         // there is a watermark, and no result waits
-	watermark int64        // the last before the end of input
+	watermark int64        // the last watermark before the end of input
 	times     []int64
 }
 
@@ -156,7 +159,7 @@ func (s *changeStream) Open(ctx *operators.Context) (err error) {
 	return s.traces.Open(ctx.State)
 }
 
-// Watermark sets the time of the results that follow, and emits those that had none.
+// Watermark sets the event time of the results that follow, and emits the results that have waited for a watermark.
 func (s *changeStream) Watermark(t int64, out operators.Output) error {
 	if t <= operators.SinceEver {
 		return nil
@@ -183,7 +186,7 @@ func (s *changeStream) drain(out operators.Output) error {
 func (s *changeStream) FlushEpoch(out operators.Output) error {
 	defer s.traces.Drop(ThisEpoch)
 	defer s.changes.Reset()
-	if !s.timed { // results may wait from a version that had event time
+	if !s.timed { // an earlier version of the pipeline that had event time may have left results waiting
 		if err := s.drain(out); err != nil && err != operators.ErrUnfinished {
 			return err
 		}
@@ -210,7 +213,7 @@ func (s *changeStream) FlushEpoch(out operators.Output) error {
 	return errors.Join(s.saveNumber(), s.waiting.Flush())
 }
 
-// saveNumber stores the epoch's number where it was used, and takes the next.
+// saveNumber stores the epoch's number in the state partitions that had results, and increments it for the next epoch.
 func (s *changeStream) saveNumber() error {
 	var buffer [binary.MaxVarintLen64]byte
 	for _, p := range s.view.Partitions() {
@@ -226,7 +229,7 @@ func (s *changeStream) saveNumber() error {
 	return nil
 }
 
-// add appends the change of the k-th key. One of the rows can be nil.
+// add appends the change of the k-th key. old is nil for an insert, and now is nil for a delete.
 func (s *changeStream) add(k int32, old, now []byte) error {
 	partition, key := s.changes.Keys.Partition[k], s.changes.Keys.Key(k)
 	s.contexts.Add(len(s.keys.Hash), s.traces.Get(ThisEpoch, partition, key))
@@ -250,7 +253,8 @@ func (s *changeStream) add(k int32, old, now []byte) error {
 	return errors.Join(columnar.DecodeKey(now, s.now), columnar.DecodeKey(old, s.old))
 }
 
-// flush emits the rows so far, or makes them wait.
+// flush emits the rows so far. If there is no watermark yet, or earlier results still wait, it queues the rows in
+// state.
 func (s *changeStream) flush(out operators.Output) (err error) {
 	b := &s.batch
 	if b.Rows = len(s.keys.Hash); b.Rows == 0 {
@@ -278,7 +282,8 @@ func (s *changeStream) flush(out operators.Output) (err error) {
 	return err
 }
 
-// stamp returns results as they are emitted.
+// stamp returns a copy of results for the output: without keys, and with the watermark as event time if the table has
+// one.
 func (s *changeStream) stamp(results *columnar.Batch) *columnar.Batch {
 	b := *results
 	b.Keys = nil

@@ -13,12 +13,12 @@ import (
 // retraction of the row it replaces, and the two can be equal. Only each row's sum counts:
 // +1 is an insert, -1 a retraction. At the end of an epoch a key has at most one of each.
 type NetChanges struct {
-	// Keys are the distinct keys, in order of arrival. The methods name a key by its index.
+	// Keys are the distinct keys, in order of arrival. The methods identify a key by its index in Keys.
 	Keys columnar.Keys
 
 	index      []uint64 // the low half of a key's hash << 32 | its index + 1; linear probing
 	prefetched uint64   // keeps the loads of Add from being optimized away
-	newest     []int32  // by key: its newest row + 1
+	newest     []int32  // by key: 1 + the index of its newest row, or 0
 	rows       byteStrings
 	sums       []rowSum // by row
 }
@@ -26,10 +26,10 @@ type NetChanges struct {
 // rowSum is a link in the chain of one key's rows. A row leaves the chain when its sum is 0.
 type rowSum struct {
 	sum   int32
-	older int32 // the next row + 1
+	older int32 // 1 + the index of the next row in the chain, or 0
 }
 
-// Add records the changes of a batch, under the given keys. Their partitions are those of b.Keys.
+// Add records the changes of a batch, under the given keys. It takes the keys' partitions from b.Keys.
 func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
 	n.reserve(b.Len(), len(keys.Data), len(rows.Data))
 	mask, sum := uint64(len(n.index)-1), uint64(0)
@@ -51,7 +51,7 @@ func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
 	}
 }
 
-// Put records that a key without a change gets a row, or is deleted if that is nil.
+// Put records an insert of row under a key, or a delete of the key if row is nil. The key must have no change yet.
 func (n *NetChanges) Put(partition int32, key, row []byte) {
 	n.reserve(1, len(key), len(row))
 	hash, delta := columnar.HashKey(key), int32(1)
@@ -65,7 +65,7 @@ func (n *NetChanges) Put(partition int32, key, row []byte) {
 	n.count(int32(*entry)-1, row, delta)
 }
 
-// addKey appends a key, and returns its entry.
+// addKey appends a key, and returns the entry to store for it in n.index.
 func (n *NetChanges) addKey(partition int32, hash uint64, key []byte) uint64 {
 	k := &n.Keys
 	k.Data = append(k.Data, key...)
@@ -113,7 +113,7 @@ func double[T any](s []T, more int) []T {
 	return append(make([]T, 0, 2*len(s)+more), s...)
 }
 
-// probe returns the entry of a key, or the empty one that it would take.
+// probe returns a key's entry in n.index, or the empty entry in which the key belongs.
 func (n *NetChanges) probe(hash uint64, key []byte) *uint64 {
 	for at, mask := hash, uint64(len(n.index)-1); ; at++ {
 		e := &n.index[at&mask]
@@ -153,7 +153,7 @@ func (n *NetChanges) Find(hash uint64, key []byte) int32 {
 // Changed reports whether any change of key k remains.
 func (n *NetChanges) Changed(k int32) bool { return n.newest[k] > 0 }
 
-// AppendChanged appends the keys of which a change remains.
+// AppendChanged appends the indexes of the keys whose changes have not cancelled out.
 func (n *NetChanges) AppendChanged(keys []int32) []int32 {
 	for k := range int32(n.Len()) {
 		if n.Changed(k) {
@@ -173,7 +173,7 @@ func (n *NetChanges) Rows(k int32) (old, now []byte) {
 		if n.sums[i-1].sum < 0 {
 			net = &old
 		}
-		// If the input breaks its key, the result still does not depend on arrival.
+		// If the input has two rows with one key, the greater row wins, so the result does not depend on arrival order.
 		if row := n.rows.get(int(i - 1)); *net == nil || bytes.Compare(row, *net) > 0 {
 			*net = row
 		}

@@ -12,13 +12,13 @@ import (
 // and append to each of Cols.
 type Changes struct {
 	Cols    []*columnar.Buffer
-	Bytes   int    // of the rows, counted by an operator whose rows can be large
+	Bytes   int    // the size of the rows so far; an operator whose rows can be large must add to it
 	Trace   []byte // the trace context of the rows that are added next
 	schema  *columnar.Schema
 	arrs    []arrow.Array
 	omitted map[int]*columnar.Constant // by column
 	retract []bool
-	times   []int64 // of all rows, or empty; see Latest.EmitVersions
+	times   []int64 // the event time of each row, or empty; see Latest.EmitVersions
 	traces  columnar.Traces
 }
 

@@ -12,15 +12,15 @@ import (
 // traceSpace is the state space of Traces.
 const traceSpace = statestore.OperatorSpaces - 1
 
-// ThisEpoch is the label under which an operator that emits a table keeps the contexts of the
-// epoch's changes. It drops them in FlushEpoch, so they never reach the changelog.
+// ThisEpoch is the label under which an operator that emits a table keeps the trace contexts of the epoch's changes.
+// The operator drops them in FlushEpoch, so they never reach the changelog.
 const ThisEpoch = 0
 
 // traceLayout is an event time, encoded by columnar.OrderedInt64, and a trace context.
 var traceLayout = statestore.Layout{Words: 2, Blobs: 1}
 
-// Traces picks the trace context of a result that is made from many rows: that of the traced
-// row with the latest event time. The greater context breaks a tie, so arrival order is irrelevant.
+// Traces picks the trace context of a result that is made from many rows: the context of the traced row with the latest
+// event time. The greater context breaks a tie, so arrival order is irrelevant.
 //
 // A hidden aggregate function would do the same, but change the layout of all existing state and
 // widen every group. Instead the contexts have tables of their own, by window label and key, which
@@ -69,7 +69,7 @@ func (g *Traces) Add(label int64, b *columnar.Batch, keys *columnar.Keys, rows [
 	return nil
 }
 
-// replace makes a row's context, or its lack of one, that of its key in this epoch.
+// replace sets the context of a row's key in this epoch to the row's context, even if the row has none.
 func (g *Traces) replace(b *columnar.Batch, row int32) error {
 	context := b.Traces.At(row)
 	if g.tables == nil || context == nil && g.Get(ThisEpoch, b.Keys.Partition[row], b.Keys.Key(row)) == nil {
@@ -134,12 +134,12 @@ func (g *Traces) AddTo(batch *columnar.Traces, first int, label int64, groups *s
 	return nil
 }
 
-// Merge passes the contexts of the keys in some slots of groups on to another label.
+// Merge takes the keys in some slots of groups, and offers the contexts that they have under label to the label into.
 func (g *Traces) Merge(label, into int64, groups *statestore.Table, slots []statestore.Slot) error {
 	return g.Carry(label, into, columnar.MinTime, groups, slots)
 }
 
-// Carry is like Merge for the contexts of rows from an event time on.
+// Carry is like Merge, but only for the contexts of rows whose event time is at least since.
 func (g *Traces) Carry(label, into, since int64, groups *statestore.Table, slots []statestore.Slot) error {
 	t := g.table(label)
 	if t == nil {
@@ -162,7 +162,7 @@ func (g *Traces) Drop(label int64) {
 	}
 }
 
-// DropBefore deletes the contexts under all labels below one.
+// DropBefore deletes the contexts under all labels that are less than label.
 func (g *Traces) DropBefore(label int64) {
 	if g.tables == nil {
 		return
@@ -193,7 +193,7 @@ func (g *Traces) upsert(label int64, keys *columnar.Keys) (*statestore.Table, er
 	return t, t.Upsert((*statestore.Keys)(keys), g.rows, g.slots)
 }
 
-// offerMoved offers the slots g.moved of a table under another label.
+// offerMoved offers the contexts in the slots g.moved of the table from to the same keys under label.
 func (g *Traces) offerMoved(from *statestore.Table, label int64) error {
 	if len(g.moved) == 0 {
 		return nil
@@ -211,7 +211,8 @@ func (g *Traces) offerMoved(from *statestore.Table, label int64) error {
 	return nil
 }
 
-// offerTrace stores a context in a slot, unless the slot has a later one.
+// offerTrace stores a context in a slot, unless the slot has a context with a later time, or a greater context with the
+// same time.
 func offerTrace(t *statestore.Table, s statestore.Slot, at uint64, context []byte) error {
 	if have := t.Words()[s]; at < have || at == have && bytes.Compare(context, t.Blob(s, 0)) <= 0 {
 		return nil

@@ -20,15 +20,16 @@ import (
 )
 
 const (
-	// maxBounds is how many sides fit into a row's status, rounded down.
+	// maxBounds is the most comparisons with now() that a filter can have. A row's status word holds a side for each.
 	maxBounds = 16
 	// shownBit is set in the status of a row that has been emitted.
 	shownBit = 1 << 63
-	// statusWord follows the word that numbered uses.
+	// statusWord is the index of a row's status. It follows the word that rowIDTable uses.
 	statusWord = 1
-	// clockIndexSpace follows the spaces of numbered.
+	// clockIndexSpace is the state space of the clock indexes. It follows the spaces of rowIDTable.
 	clockIndexSpace = 2
-	// touchBytes is about what a row that enters or leaves costs an epoch, besides its values.
+	// touchBytes estimates the memory that an epoch needs for a row that enters or leaves the result, besides its
+	// values.
 	touchBytes = 256
 	// forecastMs is how far NextChange looks ahead. Within it a cutoff cannot both fall and recover.
 	forecastMs = int(30 * time.Minute / time.Millisecond)
@@ -36,7 +37,9 @@ const (
 
 var clockRowLayout = statestore.Layout{Words: 3, Blobs: 1}
 
-// clockFilter runs a filter by the clock.
+// clockFilter runs a filter whose condition calls now(). Its result is a table, which rows enter and leave as time
+// passes. Each comparison with now() is a bound: it compares a value of the row with a cutoff that depends on the
+// clock. A row is shown while it is in the result.
 //
 // A timer for each row would need the time at which a comparison changes. But a bound such as a month ago has no
 // inverse, and at times falls back. So each epoch computes the cutoffs, and looks for the rows that they have crossed.
@@ -44,21 +47,21 @@ var clockRowLayout = statestore.Layout{Words: 3, Blobs: 1}
 //  1. A row is stored under its key or ID from its arrival until it is retracted, or can never be shown again.
 //  2. Its status says whether it is shown, and on which side each index has it. So a retraction matches what was
 //     emitted, whatever the clock says.
-//  3. Input and clock only write or touch rows. The end of the epoch judges all of those, and emits the differences.
+//  3. Input and clock only write or touch rows. The end of the epoch recomputes their status, and emits the differences.
 //  4. A row that HoldTable keeps out is indexed on the wrong side, so the next search finds it, also after a restart.
 type clockFilter struct {
 	verb.NoHooks
 	*clockPlan
 	view    *statestore.View
-	store   rowIDTable // its rows hold a timedRow each; a table with a key has no use for its IDs
-	changes NetChanges // of such a table
+	store   rowIDTable // stores a timedRow for each row; its IDs are unused if the input is a table with a key
+	changes NetChanges // the epoch's changes, if the input is a table with a key
 	indexes []*clockIndex
 	now     int64
-	held    bool
+	held    bool // see HoldTable
 
 	condition *expr.Eval
 	evaluator *verb.Evaluator
-	columns   []int // without the ID
+	columns   []int // the output's columns, without the ID
 	encoded   Encoded
 	timed     columnar.Keys // the timedRow of each row of a batch
 	sel, kept []int32
@@ -129,7 +132,8 @@ func (f *clockFilter) Process(_ int, b *columnar.Batch, out operators.Output) er
 		f.changes.Add(b, b.Keys, &f.timed)
 		return f.store.traces.Add(ThisEpoch, b, b.Keys, nil)
 	}
-	// Most rows of a backlog end here. If such a row is still stored, the clock removes it without its retraction.
+	// Drop the rows that can never be shown again, as most rows of a backlog are. If such a row is a retraction and its
+	// insert is still stored, the clock removes the stored row.
 	rows := slices.DeleteFunc(b.Sel, func(i int32) bool { return f.withStatus(f.timed.Key(i)).timedRow == nil })
 	return f.store.applyAll(b, rows, &f.timed)
 }
@@ -193,8 +197,9 @@ func (f *clockFilter) SetClock(now int64) (err error) {
 	return nil
 }
 
-// HoldTable keeps rows from entering, and the clock from removing any, while the input is behind the clock. A table's rows
-// wait only if time can make them enter: any other row that passes now has also passed when it was written.
+// HoldTable is called with true while the input is behind the clock. No row then enters the result, and the clock
+// removes none. If the input is a table, that applies only if time can make rows enter: otherwise a row that passes now
+// also passed when it was written.
 func (f *clockFilter) HoldTable(held bool) {
 	f.held = held && (f.ofStream || slices.ContainsFunc(f.indexes, func(x *clockIndex) bool { return x.Enters }))
 }
@@ -264,7 +269,8 @@ func (f *clockFilter) storeChanges() error {
 	return err
 }
 
-// touchCrossed marks the rows that a cutoff has crossed as changed. It can return operators.ErrUnfinished.
+// touchCrossed marks each row whose value a cutoff has crossed as changed, so that emitChanged recomputes its status.
+// It can return operators.ErrUnfinished.
 func (f *clockFilter) touchCrossed() error {
 	if f.held {
 		return nil
@@ -282,7 +288,7 @@ func (f *clockFilter) touchCrossed() error {
 			return err
 		}
 		for _, s := range slots {
-			if s == 0 { // this epoch has retracted it
+			if s == 0 { // this epoch has retracted the row
 				continue
 			}
 			if err := rows.Modify(s); err != nil {
@@ -304,8 +310,8 @@ func (f *clockFilter) touchCrossed() error {
 	return nil
 }
 
-// emitChanged judges the rows that the epoch has changed, and brings the indexes and the output up to date. It
-// sets f.gone.
+// emitChanged recomputes the status of the rows that the epoch has changed, and brings the indexes and the output up to
+// date. It lists in f.gone the rows that can never be shown again.
 func (f *clockFilter) emitChanged(out operators.Output) error {
 	rows := f.store.rows.At(0)
 	before, changed := rows.Changed(f.changed[:0])
@@ -357,7 +363,8 @@ func (f *clockFilter) emit(r statusRow, retract bool) error {
 	return columnar.DecodeKey(f.key, f.out.Cols[len(f.columns):])
 }
 
-// removeGone removes the rows in f.gone. All copies of a row go, so the first takes their stack with it.
+// removeGone removes the rows in f.gone. Equal rows leave together, so it also removes the entry for the top of their
+// stack; see rowIDTable.
 func (f *clockFilter) removeGone() error {
 	rows := f.store.rows.At(0)
 	if tops := f.store.tops.Lookup(0); tops != nil {

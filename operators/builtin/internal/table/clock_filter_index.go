@@ -23,7 +23,7 @@ const (
 	sideBits = 2
 )
 
-// cutoffs holds, by side, the least value that belongs there.
+// cutoffs holds, for each side, the least value that belongs on that side.
 type cutoffs [sides]int64
 
 func (c cutoffs) sideOf(value int64) side {
@@ -45,7 +45,7 @@ type clockIndex struct {
 	family *statestore.Tables
 	first  int64 // the namespace of side 0
 
-	// These spare most epochs the search.
+	// These two limits let most epochs skip the search for crossed entries.
 	least   [sides]int64 // no entry of the side is lower
 	ceiling int64        // all entries of passed are lower
 
@@ -73,7 +73,7 @@ func (x *clockIndex) cutoffsAt(now int64) (cutoffs, error) {
 	return cutoffs{columnar.MinTime, min(lowest, present) + x.Shift, present + x.Shift}, nil
 }
 
-// mayCross reports whether an entry can be on the wrong side of some cutoffs.
+// mayCross reports whether an entry may be on the wrong side under the cutoffs c.
 func (x *clockIndex) mayCross(c cutoffs) bool {
 	return x.least[notPassed] < c[notPassed] || x.least[passed] < c[passed] || x.ceiling > c[notPassed]
 }
@@ -104,7 +104,7 @@ func (x *clockIndex) eachCrossed(visit func(page *statestore.Table, entries []st
 	return nil
 }
 
-// findLeast finds the least entry that stays on a side.
+// findLeast sets x.least[s] to the value of the least entry that stays on side s.
 func (x *clockIndex) findLeast(s side) error {
 	x.least[s] = columnar.MaxTime
 	return x.each(s, statestore.Span{From: timeKey(x.cutoffs[s]), Limit: 1}, func(page *statestore.Table, entries []statestore.Slot) error {
@@ -132,13 +132,14 @@ func (x *clockIndex) valueIn(page *statestore.Table, entry statestore.Slot) int6
 	return columnar.FromOrderedInt64(binary.BigEndian.Uint64(x.key))
 }
 
-// indexEntry is where a row has its entry. The zero value means that it has none.
+// indexEntry is the side and the value under which a clockIndex has a row. The zero value means that the row has no
+// entry.
 type indexEntry struct {
 	side  side
 	value int64
 }
 
-// move replaces the entry of a row with the next write.
+// move queues the replacement of a row's entry. The next call of write stores it.
 func (x *clockIndex) move(partition int32, key []byte, from, to indexEntry) {
 	if from == to {
 		return
@@ -157,7 +158,7 @@ func (x *clockIndex) move(partition int32, key []byte, from, to indexEntry) {
 	}
 }
 
-// write stores the moves.
+// write stores the moves that are queued.
 func (x *clockIndex) write() error {
 	for s := passed; s < sides; s++ {
 		if len(x.removed[s].Hash)+len(x.added[s].Hash) == 0 {

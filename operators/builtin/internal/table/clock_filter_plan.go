@@ -15,17 +15,17 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// These are parts of the layout of a clockFilter.
+// These are parts of the text of a clockFilter's state layout.
 const (
 	clockStreamPrefix = "rows by the clock of a stream "
 	shiftsPrefix      = " shifted by "
 )
 
-// clockPlan is a checked filter by the clock.
+// clockPlan is the plan of a filter whose condition calls now().
 type clockPlan struct {
 	output   *columnar.Schema
 	numbered bool // the last column is an ID, which the filter adds
-	ofStream bool
+	ofStream bool // the input is a stream, not a table
 	bounds   []expr.ClockBound
 	others   *expr.Program // the terms without now()
 
@@ -84,8 +84,9 @@ func PlanClockFilter(in operators.PlanInput, where spec.Value) (*operators.Plan,
 	}, nil
 }
 
-// withLateColumns sets p.calls, and returns the input with null allowed in the late columns. Those that the condition
-// reads cannot be late, since a row without them would leave.
+// withLateColumns sets p.calls, and returns the input schema with the late columns made nullable. A late column is one
+// that rows stored before an edit may lack. The columns that the condition reads cannot be late, since a row without
+// them would leave the result.
 func (p *clockPlan) withLateColumns(input *columnar.Schema, read []string, late operator.LateCalls) (*columnar.Schema, error) {
 	columns := slices.Clone(input.Columns)
 	for i, c := range columns {
@@ -111,7 +112,7 @@ func (p *clockPlan) values() (all []*expr.Program) {
 	return all
 }
 
-// layout returns the state's layout up to the shifts.
+// layout returns the text of the state layout, without the bounds' shifts, which follow it.
 func (p *clockPlan) layout(key []string, zone string) string {
 	words := []string{clockStreamPrefix + p.output.String()}
 	if !p.ofStream {
@@ -139,7 +140,8 @@ func (p *clockPlan) shifts() string {
 	return strings.Join(all, ", ")
 }
 
-// checkEdit admits state whose cutoffs were lower: to raise one is the same as to let time pass.
+// checkEdit returns an error unless this plan can use state with the layout stored. Only the shifts may differ, and
+// they may only have risen: raising a cutoff is the same as letting time pass.
 func (p *clockPlan) checkEdit(layout, stored string) error {
 	text, same := strings.CutPrefix(stored, layout)
 	shifts := strings.Split(text, ", ")

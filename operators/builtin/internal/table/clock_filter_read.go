@@ -27,7 +27,8 @@ func (f *clockFilter) ListKeys(partition int32, from []byte, limit int) ([][]byt
 	return verb.LeastKeys(partition, from, limit, f.store.rows)
 }
 
-// scan emits the shown rows of a span. With asInput it emits all, with their hashes in place of their IDs.
+// scan emits the shown rows of a span. With asInput it emits all stored rows as the filter received them, with their
+// hashes in place of their IDs.
 func (f *clockFilter) scan(span statestore.Span, asInput bool, out operators.Output) error {
 	f.out.Trace = nil
 	return EachPage(f.store.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
@@ -45,7 +46,8 @@ func (f *clockFilter) scan(span statestore.Span, asInput bool, out operators.Out
 	})
 }
 
-// StoredRows implements operator.Lister. With it, the rows of a stream outlast an edit even if their input is gone.
+// StoredRows implements operator.Lister. It lets the stored rows of a stream survive an edit, even if the source no
+// longer has them.
 func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
 	groups := operator.LayoutGroups(layout.Text)
 	if !f.ofStream || !strings.HasPrefix(layout.Text, clockStreamPrefix) || layout.Version != tableStateVersion || len(groups) == 0 {
@@ -83,18 +85,19 @@ func (f *clockFilter) FirstKept(layout string, now int64) map[string]int64 {
 	return kept
 }
 
-// layoutBound begins each bound in a layout.
+// layoutBound matches the word that begins each bound in the text of a state layout.
 var layoutBound = regexp.MustCompile(` (until|once) `)
 
-// boundsOf returns the bounds by which rows have left the state of a stream, as far as its layout can be read.
+// boundsOf parses the state layout of a filter over a stream, and returns the bounds that make rows leave. It skips a
+// bound that it cannot parse.
 func (f *clockFilter) boundsOf(layout string) (bounds []expr.ClockBound) {
 	rest, shiftList, _ := strings.Cut(layout, shiftsPrefix)
 	shifts, starts := strings.Split(shiftList, ", "), layoutBound.FindAllStringSubmatchIndex(rest, -1)
 	if !strings.HasPrefix(layout, clockStreamPrefix) || len(starts) < len(shifts) {
 		return nil
 	}
-	for i, at := range slices.Backward(starts[len(starts)-len(shifts):]) { // a text in the other terms can look like more
-		text, _, _ := strings.Cut(rest[at[1]:], " in ") // the zone
+	for i, at := range slices.Backward(starts[len(starts)-len(shifts):]) { // a string in another term can look like a bound
+		text, _, _ := strings.Cut(rest[at[1]:], " in ") // cut off the time zone
 		clock, value, _ := strings.Cut(text, " passes ")
 		found, _, err := expr.CompileBounds(fmt.Sprintf("%s + (%s) <= %s", clock, shifts[i], value), f.output, f.options)
 		if err == nil && rest[at[2]:at[3]] == "until" {

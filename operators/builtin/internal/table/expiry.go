@@ -18,10 +18,11 @@ import (
 var ExpireField = spec.Field{Name: "expire", Type: spec.Duration, Default: "never", Values: []string{"never"}, Min: "1ms", Example: "30d",
 	Doc: "[forgets a key](../guide/state.md#expiry) that has had no row for this long, in event time"}
 
-// ExpirySpace is the first state space that an Expiry uses. Its owner keeps to those below it, and to that of Traces.
+// ExpirySpace is the first state space that an Expiry uses. The operator that owns the Expiry must use only lower
+// spaces, and the space of Traces.
 const ExpirySpace = 24
 
-// The state spaces of an Expiry. The first two take further ones; see rowbuffer.Open.
+// The state spaces of an Expiry. Each of the first two implies further spaces; see rowbuffer.Open.
 const (
 	aheadSpace = ExpirySpace + iota
 	doubtfulSpace
@@ -32,7 +33,8 @@ const (
 // WaitingSpaces returns the state spaces in which an Expiry holds rows.
 func WaitingSpaces() []uint8 { return []uint8{aheadSpace, doubtfulSpace} }
 
-// ExpiryPlan is a checked `expire`. Without one, it only clears up after an earlier version that had it.
+// ExpiryPlan is a validated `expire` setting. If `expire` is not set, the plan only removes the state that an earlier
+// version of the pipeline kept for it.
 type ExpiryPlan struct {
 	after   int64 // microseconds; 0 means never
 	ordered bool
@@ -42,12 +44,12 @@ type ExpiryPlan struct {
 	flags, late []string // see WithFlags
 }
 
-// PlanExpiry reads `expire` and completes plan. ordered says that a key's earlier rows affect its result,
-// so that it matters whether the key has expired between two rows.
+// PlanExpiry reads `expire` and completes plan. Set ordered if a key's earlier rows affect its result, so that it
+// matters whether the key has expired between two rows.
 func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bool, plan *operators.Plan) ExpiryPlan {
 	v := c.Get(ExpireField.Name)
 	p := ExpiryPlan{after: c.Micros(ExpireField.Name), ordered: ordered, schema: c.Schema, key: key}
-	if ordered && in.Tables[0] == nil { // rows can also wait from a version that had expire
+	if ordered && in.Tables[0] == nil { // even without `expire`: an earlier version that had it may have left rows waiting
 		plan.Holds = p.audit
 	}
 	switch {
@@ -65,7 +67,7 @@ func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bo
 	return p
 }
 
-// Expiring is an operator that leaves it to an Expiry when to apply its rows.
+// Expiring is an operator that passes its input to an Expiry, which decides when each row is applied.
 type Expiring interface {
 	Forgetful
 	// Apply processes rows as if no key expired.
@@ -82,14 +84,14 @@ type Forgetful interface {
 
 // Expiry deletes an operator's keys once the watermark is some time, E, past their last row.
 //
-// That suffices if the last row alone decides. A total also depends on whether its key has expired
-// between two rows, and a partition that lags may still fill the gap. Sorting all rows by time would
-// settle that, but delay every result by the watermark. Instead only the rows in doubt wait:
+// That suffices if a key's last row alone decides its result. A total also depends on whether its key has expired
+// between two rows, and a partition that lags may still deliver a row that fills the gap. Sorting all rows by time
+// would settle that, but would delay every result by the watermark. Instead a row waits only if the answer is in doubt:
 //
-//  1. A row less than E after its key's last is applied at once: the key cannot have expired.
-//  2. So is a row without a key, if it is less than E ahead of the watermark: no row that is still to
+//  1. A row less than E after its key's last row is applied at once: the key cannot have expired.
+//  2. So is a row of an unknown key, if it is less than E ahead of the watermark: no row that is still to
 //     come lies E before it.
-//  3. Any other row that is E or more ahead waits until it no longer is, and is then judged again.
+//  3. Any other row that is E or more ahead waits until it no longer is, and is then classified again.
 //  4. The rest wait until the watermark has passed them. They are applied in order, each after its key
 //     has expired if the gap is still there.
 //
@@ -101,16 +103,17 @@ type Expiry struct {
 	// ahead and doubtful hold the rows of rules 3 and 4; nil unless the plan is ordered.
 	ahead, doubtful *waitingRows
 
-	watermark int64 // the last that was finished
+	watermark int64 // the last watermark that was fully processed
 	horizon   int64 // E after the watermark that the keys have expired up to
 
-	at               []int64 // by row: its time
+	at               []int64 // by row: its event time, or the watermark if that is later
 	now, early, wait []int32
-	restarts         map[statestore.Slot]int32 // by key: the row of a batch with which it begins anew
+	restarts         map[statestore.Slot]int32 // by key: the row of a batch with which the key restarts after it has expired
 	gone             statekey.Builder
 }
 
-// Open returns the plan's Expiry for an instance, or nil if it would have nothing to do.
+// Open returns the Expiry of one operator instance, or nil if `expire` is not set and no state of an earlier `expire`
+// is left.
 func (p ExpiryPlan) Open(ctx *operators.Context, owner Expiring) (e *Expiry, err error) {
 	if p.after == 0 {
 		if had, err := hasLastTimes(ctx.State); !had {
@@ -145,7 +148,7 @@ func (e *Expiry) Process(b *columnar.Batch, out operators.Output) error {
 	return e.admit(b, e.at, out)
 }
 
-// admit judges rows, whose times are at.
+// admit applies the rows of b that need not wait, and stores the others. at holds the time that counts for each row.
 func (e *Expiry) admit(b *columnar.Batch, at []int64, out operators.Output) error {
 	e.now = slices.AppendSeq(e.now[:0], b.Selected())
 	if e.ordered {
@@ -163,7 +166,7 @@ func (e *Expiry) admit(b *columnar.Batch, at []int64, out operators.Output) erro
 	return e.apply(b, e.now, out)
 }
 
-// setAside takes the rows that must wait out of e.now.
+// setAside moves the rows that must wait from e.now to e.ahead or e.doubtful.
 func (e *Expiry) setAside(b *columnar.Batch, at []int64) error {
 	slots, err := e.times.fetch(b.Keys, e.now)
 	if err != nil {
@@ -264,8 +267,8 @@ func (e *Expiry) release(t int64, fn func(b *columnar.Batch, at []int64) error) 
 	return e.doubtful.release(t, fn)
 }
 
-// applyInOrder applies rows that no other can precede. Those of a key that expires within the batch are
-// applied too before it is deleted, because they may fail.
+// applyInOrder applies rows that are sorted by time, and that no row still to come can precede. If a key expires within
+// the batch, its earlier rows are still applied before it is deleted, because they may fail and must then be reported.
 func (e *Expiry) applyInOrder(b *columnar.Batch, at []int64, out operators.Output) error {
 	rows := slices.AppendSeq(e.now[:0], b.Selected())
 	slots, err := e.times.upsert(b.Keys, rows, at)
@@ -321,7 +324,8 @@ func (e *Expiry) Flush(out operators.Output) error {
 	return e.doubtful.rows.Flush()
 }
 
-// removeLeftoverState applies the rows that a version with `expire` has left waiting, and drops the rest of its state.
+// removeLeftoverState cleans up after `expire` was removed from the pipeline. It applies the rows that still wait, and
+// drops the keys' last times.
 func (e *Expiry) removeLeftoverState(out operators.Output) error {
 	if err := e.release(columnar.MaxTime, func(b *columnar.Batch, _ []int64) error { return e.owner.Apply(b, out) }); err != nil {
 		return err

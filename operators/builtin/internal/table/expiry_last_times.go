@@ -13,17 +13,18 @@ import (
 
 // lastTimes keeps the time of each key's last row, and finds the keys whose time is old.
 //
-// Timers would not do, because the end of input fires them all. Nor need a row move its key in the index:
+// Timers would not do, because the end of input fires them all. The table last maps each key to its time, and the table
+// due is an index by time. A new row of a known key updates only last:
 //
-//  1. Each key of last has one entry in due: a time, no later than its last, followed by the key.
-//  2. An entry that falls due is moved to its key's last time, unless that is due as well.
+//  1. Each key of last has one entry in due: a time, no later than its last time, followed by the key.
+//  2. An entry that falls due is moved to its key's last time, unless that time is due as well.
 //  3. No time depends on `expire`, which can therefore change.
 type lastTimes struct {
 	view      *statestore.View
 	owner     Forgetful
 	last, due *statestore.Tables
 	earliest  int64 // no entry of due is earlier
-	visited   int   // entries of due, in this epoch
+	visited   int   // the number of entries of due that expire has handled in this epoch
 
 	begun, backfilling bool
 	backfillWalk       keyWalk
@@ -35,13 +36,12 @@ type lastTimes struct {
 	key                 []byte
 }
 
-// A state partition that has last times says so under the empty key of this namespace, with one of
-// these values.
+// A state partition that has last times stores one of these values under the empty key of the namespace progressSpace.
 const (
 	progressSpace = columnar.MinTime
 
 	someKeys = 0 // keys from before `expire` was set lack a time
-	allKeys  = 1
+	allKeys  = 1 // every key has a time
 )
 
 // timeBytes is the length of the time in an entry of due.
@@ -66,7 +66,8 @@ func (l *lastTimes) open(v *statestore.View, owner Forgetful) (err error) {
 	return err
 }
 
-// begin must precede the first write. It is not part of open, since an instance may only read.
+// begin marks the state partitions as having last times, and finds out whether older keys need backfill. It must
+// precede the first write. It is not part of open, since an instance may only read.
 func (l *lastTimes) begin() error {
 	if l.begun {
 		return nil
@@ -97,7 +98,8 @@ func (l *lastTimes) record(progress byte) error {
 	return nil
 }
 
-// backfill gives the time t to the owner's keys that have none. It can return operators.ErrUnfinished.
+// backfill gives the time t to the owner's keys that have no last time, because they were stored before `expire` was
+// set. It can return operators.ErrUnfinished.
 func (l *lastTimes) backfill(t int64) error {
 	if err := l.begin(); err != nil || !l.backfilling {
 		return err
@@ -129,8 +131,8 @@ func (l *lastTimes) collect(page *statestore.Table, slots []statestore.Slot, ski
 	}
 }
 
-// fetch returns the slots of the keys of some rows, 0 for those without a time. Like those of upsert, they
-// are valid until the next call.
+// fetch returns the slots in l.last of the keys of some rows; a key without a time has slot 0. The result is valid
+// until the next call of fetch or upsert.
 func (l *lastTimes) fetch(keys *columnar.Keys, rows []int32) ([]statestore.Slot, error) {
 	l.slots = slices.Grow(l.slots[:0], len(rows))[:len(rows)]
 	return l.slots, l.last.At(0).Fetch((*statestore.Keys)(keys), rows, l.slots)
@@ -152,7 +154,7 @@ func (l *lastTimes) upsert(keys *columnar.Keys, rows []int32, at []int64) (_ []s
 	return l.slots, err
 }
 
-// addDueEntry adds an entry for due to l.entries.
+// addDueEntry adds an entry to l.entries, which the caller then writes to l.due.
 func (l *lastTimes) addDueEntry(partition int32, t int64, key []byte) {
 	var prefix [timeBytes]byte
 	binary.BigEndian.PutUint64(prefix[:], columnar.OrderedInt64(t))
@@ -162,7 +164,7 @@ func (l *lastTimes) addDueEntry(partition int32, t int64, key []byte) {
 
 func (l *lastTimes) of(s statestore.Slot) int64 { return int64(l.last.At(0).Words()[s]) }
 
-// raise notes a row of the key in an upserted slot.
+// raise raises the last time of the key in slot s to t. The slot must come from upsert.
 func (l *lastTimes) raise(s statestore.Slot, t int64) {
 	last := &l.last.At(0).Words()[s]
 	*last = uint64(max(int64(*last), t))
@@ -202,7 +204,8 @@ func (l *lastTimes) timeIn(page *statestore.Table, s statestore.Slot) int64 {
 	return columnar.FromOrderedInt64(binary.BigEndian.Uint64(l.key))
 }
 
-// expireEntries removes some entries of due, and deletes their keys or enters them anew.
+// expireEntries removes some entries of due. It deletes each key whose last time is no later than cutoff, and gives
+// every other key a new entry at its last time.
 func (l *lastTimes) expireEntries(page *statestore.Table, entries []statestore.Slot, cutoff int64) error {
 	l.collect(page, entries, timeBytes)
 	_, rows, _ := l.keys.Args()
@@ -246,7 +249,7 @@ func (l *lastTimes) drop() error {
 	return l.view.Drop(progressSpace)
 }
 
-// RemoveKeys removes from t those of some distinct keys that it has.
+// RemoveKeys removes keys from t, and ignores any key that t lacks. The keys must be distinct.
 func RemoveKeys(t *statestore.Table, keys *statekey.Builder) error {
 	all, rows, slots := keys.Args()
 	if err := t.Fetch(all, rows, slots); err != nil {

@@ -9,16 +9,18 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// IdleKeys is an Expiry for an operator that sorts its rows by event time, so that none is in doubt.
+// IdleKeys implements `expire` for an operator that sorts its rows by event time. Unlike an Expiry, it never has to
+// make a row wait.
 type IdleKeys struct {
 	after    int64 // microseconds; 0 means never
 	times    lastTimes
-	stale    bool // an earlier version has left last times
+	stale    bool // `expire` is not set, but an earlier version of the pipeline has left last times in state
 	all      []int32
 	restarts []bool
 }
 
-// OpenIdleKeys returns the IdleKeys of an owner whose keys expire after some microseconds, or never with 0.
+// OpenIdleKeys returns the IdleKeys of owner. after is the value of `expire` in microseconds, or 0 if keys never
+// expire.
 func OpenIdleKeys(v *statestore.View, after int64, owner Forgetful) (k *IdleKeys, err error) {
 	k = &IdleKeys{after: after}
 	if after == 0 {
@@ -29,8 +31,8 @@ func OpenIdleKeys(v *statestore.View, after int64, owner Forgetful) (k *IdleKeys
 	return k, k.times.open(v, owner)
 }
 
-// Touch notes the rows of a dense, sorted batch. It returns, by row, whether the key has expired since its
-// last row, so that the owner must begin it anew; nil if keys never expire.
+// Touch records the event times of a sorted batch that has no selection. It returns, by row, whether the key has
+// expired since its previous row, so that the owner must reset the key's state. It returns nil if keys never expire.
 func (k *IdleKeys) Touch(b *columnar.Batch) ([]bool, error) {
 	if k.after == 0 {
 		return nil, k.dropStale()
@@ -59,8 +61,8 @@ func (k *IdleKeys) dropStale() error {
 	return k.times.drop()
 }
 
-// Expire makes the owner forget the keys that have expired by t, before which all rows have been touched. The
-// end of input expires none, since the input may grow. It can return operators.ErrUnfinished.
+// Expire makes the owner forget the keys that have expired by t. All rows before t must have been passed to Touch. The
+// end of input expires no key, since the input may grow. It can return operators.ErrUnfinished.
 func (k *IdleKeys) Expire(t int64) error {
 	if k.after == 0 || t == columnar.MaxTime || t < columnar.MinTime/4 {
 		return nil

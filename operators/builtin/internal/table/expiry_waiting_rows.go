@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// waitingRows holds rows under the times that count for an Expiry. A row's own event time, which is
-// earlier if the row is behind its watermark, travels in one more column.
+// waitingRows buffers the rows that an Expiry cannot apply yet, sorted by the time that counts for expiry. A row's own
+// event time, which is earlier if the row is behind its watermark, is stored in an extra column.
 type waitingRows struct {
 	rows   *rowbuffer.Rows
 	pruner *verb.Pruner
@@ -26,7 +26,8 @@ type waitingRows struct {
 
 var ownTime = columnar.Column{Name: "= event time", Type: columnar.Type{Kind: columnar.Int64}}
 
-// FlagType is the type of a flag: a column that is true in every row, and so null only in those that were stored without it.
+// FlagType is the type of a flag. A flag is a column that is stored as true in every row. So it is null only in the
+// rows that were stored before an edit added the flag.
 var FlagType = columnar.Type{Kind: columnar.Bool, Nullable: true}
 
 // NewFlag returns the values of a flag.
@@ -34,8 +35,9 @@ func NewFlag() *columnar.Constant {
 	return columnar.NewConstant(FlagType, func(b *columnar.Buffer) { b.AppendBool(true) })
 }
 
-// WithFlags returns a plan whose waiting rows have flags of these names, which follow their columns in a batch of
-// Expiring.Apply. The owner can so tell the rows that may lack the columns in late, and the audit accepts them.
+// WithFlags returns a plan whose waiting rows are stored with flags of the given names. In a batch for Expiring.Apply,
+// the flags follow the rows' own columns. By them the owner can recognize older rows, which may lack the columns named
+// in late. The audit of held rows then does not require those columns.
 func (p ExpiryPlan) WithFlags(plan *operators.Plan, flags, late []string) ExpiryPlan {
 	p.flags, p.late = flags, late
 	if plan.Holds != nil {
@@ -67,7 +69,7 @@ func (p ExpiryPlan) audit(wanted [][]string) operators.HeldRows {
 	return rowbuffer.Audit(rowbuffer.Buffer{Space: aheadSpace, Needs: needs}, rowbuffer.Buffer{Space: doubtfulSpace, Needs: needs})
 }
 
-// add holds some rows of b under the times at.
+// add stores some rows of b, each under its time in at.
 func (w *waitingRows) add(b *columnar.Batch, rows []int32, at []int64) error {
 	if len(rows) == 0 {
 		return nil
@@ -86,7 +88,8 @@ func (w *waitingRows) add(b *columnar.Batch, rows []int32, at []int64) error {
 	return w.rows.Add(c)
 }
 
-// release is like rowbuffer.Rows.Release. fn gets the rows as they were added, and the times that they had.
+// release is like rowbuffer.Rows.Release. fn gets the rows with their own event times, and in at the times under which
+// they were stored.
 func (w *waitingRows) release(t int64, fn func(b *columnar.Batch, at []int64) error) error {
 	return w.rows.Release(t, func(b *columnar.Batch) error {
 		c := w.pruner.Expand(b)

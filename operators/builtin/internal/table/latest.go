@@ -31,9 +31,9 @@ type Latest struct {
 	keyIndexes   []int
 	valueColumns []int // columns that are not in the key
 	eval         *verb.Evaluator
-	order        int // index of the program; -1 for none
-	remove       int
-	layout       string // of the table operator
+	order        int    // index in eval of the `order` expression; -1 for none
+	remove       int    // index in eval of the `delete` expression; -1 for none
+	layout       string // the state layout, if this Latest is a table operator
 
 	view     *statestore.View
 	state    *statestore.Tables // one table, the rows by key
@@ -57,13 +57,13 @@ type Latest struct {
 	unread     map[int]*columnar.Constant // nulls, by column; see narrow
 
 	everyVersion bool             // see EmitVersions
-	expiredTo    operators.Output // that of Watermark, in which keys expire
+	expiredTo    operators.Output // the output of the current Watermark call, for the retractions of expired keys
 	versions     versionCount
 
 	expires ExpiryPlan
 	expiry  *Expiry // nil if no key expires
 
-	keyBuffers, valueBuffers []*columnar.Buffer // of out
+	keyBuffers, valueBuffers []*columnar.Buffer // the buffers of out
 }
 
 // The state of a key.
@@ -181,7 +181,8 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
 	l.deleted = l.deleted[:0]
 	traced := !l.everyVersion && (b.Traces != nil || l.traces.Has(ThisEpoch))
-	// Later rows tend to win. Where the order of offers does not matter, they go first, and the others are never copied.
+	// Later rows tend to win. If the order of offers does not matter, offer them first, so that the rows which lose are
+	// never copied into state.
 	backward := !next.byArrival && !traced && !l.everyVersion && len(b.Unchanged) == 0 && len(l.valueColumns) > 0
 	for j := range sel {
 		if j%statestore.PrefetchRows == 0 {
@@ -243,7 +244,7 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 type latestRow struct {
 	words        [latestWords]uint64
 	values, rank []byte
-	byArrival    bool // it wins a tie
+	byArrival    bool // the row has neither time nor position, so it wins a tie
 }
 
 // wins reports whether a row replaces the one in slot s.
@@ -259,7 +260,7 @@ func (l *Latest) wins(s statestore.Slot, next *latestRow) bool {
 	return order >= 0
 }
 
-// offer keeps a row unless its key has a later one.
+// offer stores next in slot s, unless the slot holds a row that wins against it.
 func (l *Latest) offer(s statestore.Slot, next *latestRow) error {
 	if !l.wins(s, next) {
 		return nil
@@ -357,7 +358,8 @@ func (l *Latest) NextDue() int64 { return l.expiry.NextDue() }
 // SearchDue implements operator.DueSearcher.
 func (l *Latest) SearchDue(s *forecast.Search) error { return l.expiry.SearchDue(s) }
 
-// Silence leaves the rows to ScanTable. The engine calls it if only the final table is needed.
+// Silence stops the table from emitting changes, so that only ScanTable emits its rows. The engine calls it if only the
+// final table is needed.
 func (l *Latest) Silence() { l.silent = true }
 
 // ScanTable implements operators.TableScanner.

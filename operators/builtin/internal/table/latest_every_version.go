@@ -7,26 +7,30 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// A Latest usually emits each epoch's net changes. After EmitVersions it emits every version of a key with its event
+// time, which a temporal join in a downstream pipeline needs.
+
 // EmitVersions implements operator.VersionEmitter.
 func (l *Latest) EmitVersions() { l.everyVersion = true }
 
 // SkippedVersions implements operator.VersionEmitter.
 func (l *Latest) SkippedVersions() int64 { return l.versions.skipping }
 
-// versionCount finds the epochs whose net changes leave out a version.
+// versionCount counts the epochs whose net changes leave out a version of some key.
 type versionCount struct {
-	inEpoch  int   // rows whose time differs from the time that their key had
-	skipping int64 // epochs
+	inEpoch  int   // the epoch's rows whose time differs from the time that their key had
+	skipping int64 // the number of epochs that have left out a version
 }
 
-// add counts a row before it is offered to the key that has the words stored.
+// add counts the row next if it is a new version. Call it before the row is offered; stored is the state of its key.
 func (c *versionCount) add(stored []uint64, next *latestRow) {
 	if stored[latestKind] == 0 || stored[latestTime] != next.words[latestTime] {
 		c.inEpoch++
 	}
 }
 
-// endEpoch compares the epoch's versions with the keys whose time has changed, each of which emits one version.
+// endEpoch counts the epoch in c.skipping if it had more versions than it emits. It emits one version for each key
+// whose time has changed.
 func (c *versionCount) endEpoch(was, is *statestore.Table, changed []statestore.Changed) {
 	left := c.inEpoch
 	c.inEpoch = 0
@@ -45,8 +49,8 @@ func (c *versionCount) endEpoch(was, is *statestore.Table, changed []statestore.
 	}
 }
 
-// emitVersion emits row i of b before it is offered to its key in slot s. A row that loses against a later one was
-// still valid for a time, so it is emitted too, and then replaced again.
+// emitVersion emits row i of b before it is offered to its key in slot s. A row that loses against a later stored row
+// was still valid for a time, so it is emitted too, and the stored row is then emitted again.
 func (l *Latest) emitVersion(b *columnar.Batch, i int32, s statestore.Slot, next *latestRow, out operators.Output) error {
 	stored := latestRow{words: [latestWords]uint64(l.rows.Words()[s:]), values: l.rows.Blob(s, latestValues)}
 	wins := l.wins(s, next)
@@ -67,7 +71,7 @@ func (l *Latest) emitVersion(b *columnar.Batch, i int32, s statestore.Slot, next
 	return l.emitChange(&row, &stored)
 }
 
-// emitChange emits what replaces one row of l.key by another, at the time of the second.
+// emitChange emits the changes that replace the row from by the row to, under l.key and at the event time of to.
 func (l *Latest) emitChange(from, to *latestRow) error {
 	at := columnar.FromOrderedInt64(to.words[latestTime])
 	had, has := from.words[latestKind] == holdsRow, to.words[latestKind] == holdsRow

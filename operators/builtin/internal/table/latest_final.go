@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// storeOnlyRead returns the operators.Plan.Final of a table that itself reads some columns. No rebuild will ask for
-// the unread ones, and they break no tie between rows that have positions of their own.
+// storeOnlyRead returns the operators.Plan.Final of a table operator, which stores only the columns that are read.
+// reads lists the columns that the operator itself reads. Under Final no rebuild will ask for the other columns, and
+// they break no tie, because each row has a position of its own.
 func storeOnlyRead(reads []string, create func() *Latest) func(*operators.Plan, []string) {
 	return func(p *operators.Plan, wanted []string) {
 		p.Columns = [][]string{reads}
@@ -20,7 +21,7 @@ func storeOnlyRead(reads []string, create func() *Latest) func(*operators.Plan, 
 	}
 }
 
-// narrow makes a new table silent, and store only some columns.
+// narrow makes a new table store only the named columns, and emit rows only from ScanTable.
 func (l *Latest) narrow(names []string) {
 	others := l.valueColumns
 	l.valueColumns, l.valueBuffers = nil, nil

@@ -12,12 +12,13 @@ import (
 // Rows of a computed table have no offset, so that word is free.
 const currentCopies = latestOffset
 
-// NewLookup returns a table by the given columns that is only looked up. Open it with OpenRows.
+// NewLookup returns a table that a join looks rows up in, keyed by the given columns. It emits no changes. Open it with
+// OpenRows.
 func NewLookup(schema *columnar.Schema, key []int) *Latest {
 	return newLatest(schema, key, nil, -1, -1)
 }
 
-// Locate looks up the keys of a batch, for Row. That is faster than one at a time.
+// Locate looks up all keys of a batch, which is faster than one key at a time. Row then returns the matches.
 func (l *Latest) Locate(b *columnar.Batch) error {
 	l.rows, l.sel = l.state.At(0), slices.AppendSeq(l.sel[:0], b.Selected())
 	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]

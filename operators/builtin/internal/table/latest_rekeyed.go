@@ -11,19 +11,18 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// rekeyed re-keys a table by other columns.
+// rekeyed runs the table operator if its input is already a table, and gives that table another key.
 //
-// Several input rows can share a new key. The greatest wins, by `order` and then by bytes,
-// since table rows have no time. The next takes over if it is retracted, so all are kept as
-// elements of the key, with a count. The count can be negative within an epoch, since a
-// retraction can arrive before its insert. At the end of the epoch, each changed key's
-// first element becomes its row in Latest, which emits the difference.
+// Several input rows can share a new key. The greatest row wins, by `order` and then by bytes, since table rows have no
+// time. If it is retracted, the next row takes over. So each distinct input row is stored as an element of its key,
+// with a count. The count can be negative within an epoch, since a retraction can arrive before its insert. At the end
+// of the epoch, each changed key's first element becomes the key's row in Latest, which emits the difference.
 type rekeyed struct {
 	Latest
 	operator.Strays
 	elements *statestore.Tables
-	kinds    []columnar.Kind // of the key
-	ranked   []columnar.Kind // of the order expression, if any
+	kinds    []columnar.Kind // the kinds of the key's columns
+	ranked   []columnar.Kind // the kind of the `order` expression, if any
 
 	moved []statestore.Changed
 	under statekey.Prefix
@@ -146,7 +145,7 @@ func (r *rekeyed) FlushEpoch(out operators.Output) error {
 	return nil
 }
 
-// choose makes the first element of a key its row.
+// choose makes the first element of the key in slot s the key's row, or marks the key as deleted.
 func (r *rekeyed) choose(elements *statestore.Table, s statestore.Slot) (err error) {
 	r.key = r.rows.Key(r.key[:0], s)
 	span := r.under.Of(r.rows.Partition(s), r.key, 1)

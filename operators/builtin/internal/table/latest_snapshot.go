@@ -24,12 +24,12 @@ type snapshot struct {
 	slots   []statestore.Slot
 }
 
-// A staged key has one word, holdsRow, isDeleted or isUnchanged, and for holdsRow the non-key columns.
+// The word of a staged key is holdsRow, isDeleted or isUnchanged. For holdsRow, the blob has the non-key columns.
 var stagedLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 const isUnchanged = 3
 
-// begin starts a snapshot, unless it is the one in progress.
+// begin starts the snapshot with the given number, unless it is already in progress. It discards any other.
 func (r *snapshot) begin(v *statestore.View, number int64) error {
 	if r.scratch != nil && r.number == number {
 		return nil
@@ -84,9 +84,10 @@ func (l *Latest) Complete(number int64) error { return l.applySnapshot(number, t
 // Merge implements operators.Merger.
 func (l *Latest) Merge(number int64) error { return l.applySnapshot(number, false) }
 
+// applySnapshot stores the staged rows. If whole is set, it also removes the rows that the snapshot lacks.
 func (l *Latest) applySnapshot(number int64, whole bool) error {
 	defer l.snapshot.discard()
-	if err := l.snapshot.begin(l.view, number); err != nil { // this task may have received none of its rows
+	if err := l.snapshot.begin(l.view, number); err != nil { // this task may have received no row of the snapshot
 		return err
 	}
 	l.rows = l.state.At(0)
@@ -139,7 +140,8 @@ func (l *Latest) storeChanged(staged *statestore.Table) (err error) {
 	return nil
 }
 
-// explainSnapshot names what did not fit, if err is about memory.
+// explainSnapshot adds to an out-of-memory error that a snapshot must fit in memory. It returns any other error
+// unchanged.
 func explainSnapshot(err error) error {
 	if !errors.Is(err, statestore.ErrMemory) {
 		return err

@@ -18,8 +18,8 @@ type tombstones struct {
 	view  *statestore.View
 	lists *statestore.Tables // by the end of an event-time interval
 
-	// A list that expires in steps loses its keys as it goes. from only spares the next step the
-	// walk over them.
+	// A long list expires over several epochs, and loses its keys as it goes. expiring is the end of that list's
+	// interval, and from is the key at which to continue. from is only a shortcut past the removed keys.
 	expiring int64
 	from     []byte
 
@@ -35,7 +35,7 @@ func (d *tombstones) open(v *statestore.View) (err error) {
 	return err
 }
 
-// add lists the keys of rows of b, which are deletes.
+// add lists the keys of the given rows of b, which must be deletes.
 func (d *tombstones) add(b *columnar.Batch, rows []int32) error {
 	for len(rows) > 0 {
 		n, interval := 1, calendar.FloorDiv(b.EventTime[rows[0]], deletesSpan)
@@ -81,7 +81,7 @@ func (d *tombstones) expire(rows *statestore.Tables, t int64) error {
 	}
 }
 
-// maxUnpaged is the longest list that expires at once, which spares sorting it.
+// maxUnpaged is the length of the longest list that expires in one step. Such a list need not be sorted for a cursor.
 const maxUnpaged = 16 * pageRows
 
 func (d *tombstones) removeListedInSteps(rows, list *statestore.Table, end int64) (err error) {

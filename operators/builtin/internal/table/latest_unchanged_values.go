@@ -16,9 +16,9 @@ type unchangedValues struct {
 	merged []byte
 }
 
-// complete returns next, the encoded columns others of row i, with the unchanged values taken from
-// previous. found is false if the table has no such row. The result is valid until the next call.
-// The error is the row's.
+// complete fills in the values that row i leaves out. next holds the row's encoded columns others, and previous holds
+// the same columns of the row that it replaces. found is false if the table has no such row. The result is valid until
+// the next call. An error means that this row fails, not the operator.
 func (u *unchangedValues) complete(b *columnar.Batch, i int32, others []int, next, previous []byte, found bool) ([]byte, error) {
 	cells := b.Unchanged.Of(i)
 	if len(cells) == 0 {
@@ -41,7 +41,8 @@ func (u *unchangedValues) complete(b *columnar.Batch, i int32, others []int, nex
 	return u.merged, nil
 }
 
-// completeRow completes row i, which is offered to slot s. If that is impossible, the row fails.
+// completeRow fills in the unchanged values of row i from the row in slot s. If that is impossible, it reports the row
+// to out as failed and returns false.
 func (l *Latest) completeRow(b *columnar.Batch, i int32, s statestore.Slot, next *latestRow, out operators.Output) (ok bool) {
 	for _, cell := range b.Unchanged.Of(i) {
 		if slices.Contains(l.omitted.read, b.Schema.Columns[cell.Column].Name) {

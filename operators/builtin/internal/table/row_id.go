@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// RowID is the field of table that numbers rows, and the column in which other verbs do.
+// RowID is the name of the table operator's YAML key that gives rows IDs. Other operators that add an ID use it as the
+// column's name.
 const RowID = "row_id"
 
 // rowHashBits keeps an ID below 2^53, so that readers of JSON that have only floats get it exactly.
@@ -29,8 +30,8 @@ func AppendID(dst []byte, id uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, notNull), columnar.OrderedInt64(int64(id)))
 }
 
-// nextID returns the least ID above one whose key belongs to a state partition. Each ID thus has one task that can
-// give it out, and a read by key finds that task.
+// nextID returns the least ID above id whose key belongs to the given state partition. So only one task can assign each
+// ID, and a read by key finds that task.
 func nextID(id uint64, partition, partitions int32) uint64 {
 	var key [9]byte
 	for {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// rowIDAssigner is the operators.Plan.Final of numbered. No row is retracted or read again, so it passes each on at
-// once, and stores only the IDs.
+// rowIDAssigner replaces rowIDTable under operators.Plan.Final. No row is then retracted or read again, so it emits
+// each row at once, and stores only the IDs that are taken.
 type rowIDAssigner struct {
 	verb.NoHooks
 	taken      *statestore.Tables // ID -> 1 + the last ID that a row with this hash has got

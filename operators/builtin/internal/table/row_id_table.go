@@ -19,9 +19,9 @@ const noID = ^uint64(0)
 
 var numberedRowLayout = statestore.Layout{Words: 2, Blobs: 1}
 
-// rowIDTable runs a table with row_id. A row's ID is its hash or, if that is taken, the next free one; see nextID.
-// The copies of a row form a stack, and a retraction removes the top. So the IDs depend only on the present
-// rows, unless different rows compete for one.
+// rowIDTable runs a table operator with `row_id`. A row's ID is its hash or, if that is taken, the next free ID; see
+// nextID. Equal rows, or copies, form a stack, and a retraction removes the top copy. So the IDs depend only on the
+// present rows, unless different rows compete for one ID. State has two tables:
 //
 //	rows  ID  -> the ID of the copy below, or noID; the row
 //	tops  row -> the ID of its top copy; absent if that is its hash
@@ -29,10 +29,10 @@ type rowIDTable struct {
 	verb.NoHooks
 	operator.Strays
 	ofTable          bool
-	columns          []int // without the ID
+	columns          []int // the output's columns, without the ID
 	partitions       int32
 	rows, tops       *statestore.Tables
-	earlyRetractions map[string]int // the epoch's retractions whose rows have yet to arrive
+	earlyRetractions map[string]int // by row: the epoch's retractions whose inserts have yet to arrive
 
 	values  Encoded
 	sel     []int32
@@ -62,7 +62,7 @@ func (n *rowIDTable) Open(ctx *operators.Context) error {
 	return n.open(ctx.State, numberedRowLayout)
 }
 
-// open opens the state. The rows can have further words.
+// open opens the state with the given layout of rows, which may have more words than numberedRowLayout.
 func (n *rowIDTable) open(v *statestore.View, rows statestore.Layout) (err error) {
 	n.partitions = v.StatePartitions()
 	if n.rows, err = v.Paged(0, rows); err != nil {
@@ -235,7 +235,7 @@ func (n *rowIDTable) ListKeys(partition int32, from []byte, limit int) ([][]byte
 	return verb.LeastKeys(partition, from, limit, n.rows)
 }
 
-// scan emits the rows whose IDs are in a span. With asInput they have their hashes in place of those.
+// scan emits the rows whose IDs are in a span. With asInput each row has its hash in place of its ID, as in the input.
 func (n *rowIDTable) scan(span statestore.Span, asInput bool, out operators.Output) error {
 	n.out.Trace = nil
 	return EachPage(n.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
@@ -255,8 +255,8 @@ func (n *rowIDTable) scan(span statestore.Span, asInput bool, out operators.Outp
 	})
 }
 
-// StoredRows implements operator.Lister. The hashes are those of the stored columns. A table must still have exactly
-// these, or its retractions would not find their rows.
+// StoredRows implements operator.Lister. The listed hashes are computed from the stored columns. An input table must
+// still have exactly those columns, or its retractions would not find their rows.
 func (n *rowIDTable) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
 	rows := &operator.StoredRows{Kind: operator.TableRows, Schema: n.out.schema}
 	if groups := operator.LayoutGroups(layout.Text); !n.ofTable && len(groups) == 1 {

@@ -10,8 +10,8 @@ import (
 
 var errEnough = errors.New("enough keys for one epoch")
 
-// ForgetGroups implements operator.Forgetter for families whose keys begin with the operator's key. A family
-// loses no key before those in front of it have lost all of theirs.
+// ForgetGroups implements operator.Forgetter for families of state tables whose keys begin with the operator's key. It
+// works through the families in order: a family loses no key until all earlier families have lost all their final keys.
 func ForgetGroups(pass *operator.ForgetPass, families ...*statestore.Tables) error {
 	var found statekey.Builder
 	var key []byte
@@ -46,10 +46,11 @@ func ForgetGroups(pass *operator.ForgetPass, families ...*statestore.Tables) err
 	return nil
 }
 
-// removedAtOnce is how many keys are removed between two looks at the epoch's limits.
+// removedAtOnce is the number of keys that are removed between two checks of whether the epoch is full.
 const removedAtOnce = 256
 
-// removeWhileRoom removes keys until the epoch is full, since their rows are read into memory for that.
+// removeWhileRoom removes the found keys from t. It stops when the epoch is full, since removing a key reads its row
+// into memory.
 func removeWhileRoom(pass *operator.ForgetPass, t *statestore.Table, found *statekey.Builder) error {
 	keys, rows, slots := found.Args()
 	for len(rows) > 0 {

@@ -9,8 +9,8 @@ import (
 // AllKeys is the span of a whole table.
 var AllKeys = statestore.Span{Partition: statestore.AllPartitions}
 
-// EachPage calls fn with the rows of a span, some at a time, and reads none of them into t. fn must
-// not write to t. The rows of AllKeys come in any order, and those of other spans in key order.
+// EachPage calls fn with the rows of a span, a page at a time. Rows that are on disk are not loaded into t. fn must not
+// write to t. The rows of AllKeys come in any order, and the rows of any other span in key order.
 func EachPage(t *statestore.Table, span statestore.Span, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
 	var c statestore.Cursor
 	read := func(span statestore.Span) error {
@@ -45,7 +45,8 @@ func EachPage(t *statestore.Table, span statestore.Span, fn func(page *statestor
 // pageRows is the number of rows that are read or written together.
 const pageRows = 4096
 
-// upsertFrom upserts the keys in some slots of another table. Their slots in t overwrite dst.
+// upsertFrom upserts into t the keys that are in the slots theirs of the table other. It returns their slots in t, and
+// reuses the memory of dst.
 func upsertFrom(t, other *statestore.Table, theirs, dst []statestore.Slot) ([]statestore.Slot, error) {
 	dst = slices.Grow(dst[:0], len(theirs))[:len(theirs)]
 	return dst, t.UpsertFrom(other, theirs, dst)

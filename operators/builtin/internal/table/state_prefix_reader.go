@@ -15,8 +15,8 @@ type PrefixReader struct {
 	key    []byte
 }
 
-// Each calls fn with the first limit such rows, in order; 0 is no limit. A row is in a slot of page,
-// which may be t or a copy. Its key is valid during the call. fn must not add or remove keys of t.
+// Each calls fn with the first limit rows whose keys have the prefix, in key order; 0 is no limit. A row is in a slot
+// of page, which may be t or a copy. Its key is valid during the call. fn must not add or remove keys of t.
 func (r *PrefixReader) Each(t *statestore.Table, partition int32, prefix []byte, limit int, fn func(key []byte, page *statestore.Table, s statestore.Slot) error) (err error) {
 	visit := func(page *statestore.Table, slots []statestore.Slot) error {
 		for _, s := range slots {

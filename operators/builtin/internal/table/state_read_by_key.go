@@ -11,6 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file serves reads of a Latest or a Versioned by key, from outside the pipeline.
+
 // OneKey returns the span of a single key. Unlike other spans, it leaves a table unsorted.
 func OneKey(partition int32, key []byte) statestore.Span {
 	return statestore.Span{Partition: partition, From: key, To: statestore.After(key)}
@@ -30,11 +32,11 @@ func (l *Latest) ListKeys(partition int32, from []byte, limit int) ([][]byte, er
 // the table is next written.
 func (p *Versioned) Reader() operators.KeyReader { return &newestReader{table: p} }
 
-// newestReader reads a Versioned. Pending changes are stored by time, so without their index it takes a
-// pass over a partition to find those of a key. One pass serves all keys that a scan has listed.
+// newestReader reads each key's newest row from a Versioned. Pending changes are stored by time, so without their index
+// it takes a pass over a partition to find a key's changes. One pass serves all keys that ListKeys has returned.
 type newestReader struct {
 	table  *Versioned
-	listed map[string]pendingRow // by the keys of the last pass
+	listed map[string]pendingRow // the newest pending change of each key that the last pass looked for
 }
 
 // pendingRow is a key's newest pending change.

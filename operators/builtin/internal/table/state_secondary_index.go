@@ -11,36 +11,36 @@ import (
 
 // Index finds the rows of a Latest or a Versioned by columns other than their key. It is a table of
 //
-//	indexed values, key -> the number of stored versions of that key with those values
+//	indexed values, key -> the count of stored versions of that key with those values
 //
-// Which version is valid depends on the time of a lookup. So an entry only nominates a key, and Each
-// looks that up and compares. Invariants:
+// Which version is valid depends on the time of a lookup. So an entry only nominates a key as a possible match: Each
+// looks the key up, and compares its row's values. Invariants:
 //
 //  1. Each stored version has an entry at all times.
-//  2. The numbers are right between epochs, when no entry has 0. They are taken from the undo logs, so
+//  2. The counts are right between epochs, when no count is 0. They are taken from the undo logs, so
 //     it does not matter how a version came or went.
 type Index struct {
 	rows     *Latest
 	versions *Versioned // nil for a Latest
 	entries  *statestore.Tables
 
-	key, indexed, rest []int // columns; rest are those that are not indexed
+	key, indexed, rest []int // indexes of columns; rest lists the columns that are not indexed
 	fields             Fields
 
 	keys, values Encoded
 	batch        columnar.Batch
 	pending      statekey.Builder // entries to upsert
-	deltas       []int64          // parallel to them
+	deltas       []int64          // parallel to pending: the change of each entry's count
 	changed      []statestore.Changed
 	reader       PrefixReader
 
 	nominated    statekey.Builder
-	times        []int64 // parallel to them
-	owners       []int32 // likewise: the rows that they are for
+	times        []int64 // parallel to nominated: the time of the lookup
+	owners       []int32 // parallel to nominated: the row of the batch that is looked up
 	stored, data []byte
 }
 
-// indexSpace is the state space of an Index. Those below belong to the table and its join.
+// indexSpace is the state space of an Index. The lower spaces belong to the table and its join.
 const indexSpace = 5
 
 // Index returns an index of the table, which has the given key, by other columns.
@@ -96,7 +96,8 @@ func (x *Index) Refresh() error {
 	return err
 }
 
-// Flush updates the numbers. Call it at the end of each epoch, after the table's last change.
+// Flush updates the entries' counts, and removes the entries whose count is 0. Call it at the end of each epoch, after
+// the table's last change.
 func (x *Index) Flush() error {
 	slots, err := x.upsertChanged()
 	if err != nil {
@@ -128,8 +129,9 @@ func (x *Index) upsertChanged() ([]statestore.Slot, error) {
 	return x.pending.Upsert(x.entries.At(0))
 }
 
-// listChanged lists the entries for a table of versions, whose keys follow skip other bytes. Both such
-// tables have the kind in their first word and the values in their first blob.
+// listChanged adds to x.pending the entries for the versions that the epoch has changed in t. t holds either the rows
+// of a Latest or pending changes, whose keys have a prefix of skip bytes. Both have the kind in their first word and
+// the values in their first blob.
 func (x *Index) listChanged(t *statestore.Table, skip int) {
 	var was *statestore.Table
 	was, x.changed = t.Changed(x.changed[:0])
@@ -157,9 +159,9 @@ func (x *Index) split(key, values []byte) []byte {
 	return x.data
 }
 
-// Each calls fn with the table's rows whose indexed values equal the columns on of a row of b, as of its
-// event time. They come in the order of b's rows and then of their keys, without the indexed columns, and
-// are valid during the call.
+// Each finds, for each row of b, the table's rows whose indexed values equal that row's columns on, as of the row's
+// event time. It calls fn with the matches in the order of b's rows, and then of the table's keys. A match lacks the
+// indexed columns, and is valid during the call.
 func (x *Index) Each(b *columnar.Batch, on []int, fn func(row int32, match []byte) error) error {
 	x.values.Of(b, on)
 	x.resetNominated()

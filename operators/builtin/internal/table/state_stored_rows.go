@@ -10,6 +10,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file lists the rows in a table's state, so that an edited pipeline can be filled from them; see operator.Lister.
+
 // ofTablePrefix begins the layout of a table whose input is a table.
 const ofTablePrefix = "rows of a "
 
@@ -17,10 +19,11 @@ const ofTablePrefix = "rows of a "
 type storedTable struct {
 	schema *columnar.Schema
 	key    []int
-	order  string // what follows the schema
+	order  string // the rest of the layout after the schema, which describes `order`
 }
 
-// parseTable returns nil unless a layout is that of a table operator. present is the schema of its input now.
+// parseTable parses the state layout of a table operator, and returns nil for any other layout. present is the schema
+// that the operator's input has now.
 func parseTable(layout string, present *columnar.Schema) *storedTable {
 	groups := operator.LayoutGroups(layout)
 	if !strings.HasPrefix(layout, "table by ") || len(groups) < 2 {
@@ -38,8 +41,9 @@ func parseTable(layout string, present *columnar.Schema) *storedTable {
 	return t
 }
 
-// StoredRows implements operator.Lister. Only the latest rows are left, so key and order must be the same. They keep
-// their times, but deleted keys are forgotten, and the times at which keys expire would be.
+// StoredRows implements operator.Lister. State has only the latest rows, so `key` and `order` must be unchanged. The
+// listed rows keep their event times. Tombstones and the times at which keys expire are not listed, so StoredRows
+// returns nil for a table with `expire`, or with both `order` and `delete`.
 func (l *Latest) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
 	t := parseTable(layout.Text, l.out.schema)
 	if t == nil || layout.Version != tableStateVersion || l.expires.after > 0 || l.order >= 0 && l.remove >= 0 ||
@@ -67,7 +71,7 @@ func (l *Latest) scanTimed(out *timedOutput) error {
 	})
 }
 
-// timedOutput gives the next rows the next times.
+// timedOutput sets the event times of the rows that it emits, and consumes times in order.
 type timedOutput struct {
 	operators.Output
 	times []int64
@@ -137,7 +141,8 @@ func (c *Changes) Insert(size int, out operators.Output) error {
 	return err
 }
 
-// ListJoined emits the newest rows of the table that a join holds as a lookup or a Versioned, by the columns key.
+// ListJoined emits each key's newest row from the state of a stream-table join, whether that holds a Latest or a
+// Versioned. key lists the table's key columns.
 func ListJoined(v *statestore.View, schema *columnar.Schema, key []int, out operators.Output) error {
 	p := NewVersioned(schema, key, 0)
 	if err := p.Open(v); err != nil {

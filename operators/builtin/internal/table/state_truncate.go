@@ -10,17 +10,20 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// truncationStep is the most rows that one epoch deletes. Their retractions follow only at its end, so
-// the size of the transaction cannot end the step.
+// This file deletes many keys of a Latest or a Versioned at once: when a source's table is truncated, or read again.
+
+// truncationStep is the most rows that one epoch deletes. Their retractions are emitted only at the end of the epoch,
+// so the size of the transaction cannot be what ends the step.
 const truncationStep = 16 * pageRows
 
-// keyWalk passes over the keys of a table in steps.
+// keyWalk is a pass over the keys of a table that can take several epochs.
 type keyWalk struct {
 	cursor statestore.Cursor
 	from   []byte
 }
 
-// step calls fn with the next pages of t, up to a key. It can return operators.ErrUnfinished.
+// step calls fn with the next pages of t, up to the key to, or to the end if to is nil. If it returns
+// operators.ErrUnfinished, the next call continues where it stopped.
 func (w *keyWalk) step(v *statestore.View, t *statestore.Table, to []byte, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
 	c, rows := &w.cursor, 0
 	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, From: w.from, To: to}); c.Next(); {
@@ -45,11 +48,12 @@ func (l *Latest) Truncate(int64) error {
 	return l.removeWhere(nil, math.MaxUint64)
 }
 
-// Reread implements operator.Rereader. It deletes at the end what the source has not sent again.
+// Reread implements operator.Rereader. When the reread ends, it deletes the rows that the source has not sent again.
+// With `order` it deletes the old rows when the reread begins.
 func (l *Latest) Reread(_ int64, step *reread.Step, inSource func(string) string) error {
 	has, err := l.filter(step.Span, inSource)
 	due := step.Ends
-	if l.order >= 0 { // a new row could lose against the old one
+	if l.order >= 0 { // a row that is sent again could lose against the stored row
 		due = step.Begins
 	}
 	if err != nil || !due {
@@ -72,7 +76,8 @@ func (l *Latest) filter(span reread.Span, inSource func(string) string) (KeyFilt
 	return span.Filter(key)
 }
 
-// removeWhere removes some of the rows before an offset. It can return operators.ErrUnfinished.
+// removeWhere removes the rows that filter selects and whose offsets are below before. It can return
+// operators.ErrUnfinished.
 func (l *Latest) removeWhere(filter KeyFilter, before uint64) (err error) {
 	l.rows = l.state.At(0)
 	var old []statestore.Slot
@@ -88,8 +93,8 @@ func (l *Latest) removeWhere(filter KeyFilter, before uint64) (err error) {
 	})
 }
 
-// Reread is operator.Rereader.Reread for a join that has its own way to call Truncate. It deletes at the beginning: a lookup
-// waits until the table has passed that time, and so sees the new rows.
+// Reread implements operator.Rereader for a join, which passes its own way to call Truncate. It deletes the rows when
+// the reread begins. A lookup waits until the table has passed that time, and so sees the new rows.
 func (p *Versioned) Reread(step *reread.Step, inSource func(string) string, truncate func(KeyFilter) error) error {
 	has, err := p.rows.filter(step.Span, inSource)
 	if err != nil || !step.Begins {
@@ -126,8 +131,8 @@ func (p *Versioned) Truncate(at int64, filter KeyFilter) error {
 	return nil
 }
 
-// Void turns the pending changes from a time on into deletes, so that Truncate can be called with the time of
-// the last ones. It can return operators.ErrUnfinished.
+// Void turns the pending changes at or after the time at into deletes. Truncate, which needs a time later than all
+// changes, can then be called with at. Void can return operators.ErrUnfinished.
 func (p *Versioned) Void(at int64, filter KeyFilter) (err error) {
 	if err := p.begin(); err != nil {
 		return err
@@ -148,8 +153,8 @@ func (p *Versioned) Void(at int64, filter KeyFilter) (err error) {
 	})
 }
 
-// deleteAt returns a function that adds a pending delete for each key of a page, without its first
-// skip bytes. The delete precedes all other changes of its time.
+// deleteAt returns a function that adds a pending delete at the time at for each key of a page that filter selects. The
+// page's keys have a prefix of skip bytes. The delete precedes all other changes of the same time.
 func (p *Versioned) deleteAt(at int64, skip int, filter KeyFilter) func(*statestore.Table, []statestore.Slot) error {
 	order := change{time: at}.order()
 	return func(page *statestore.Table, slots []statestore.Slot) error {

@@ -1,6 +1,3 @@
-// Package table implements the verbs table, changes and gather, the filter by the clock, and the parts with which other
-// verbs read or emit a table: Latest and Versioned answer lookups, NetChanges consolidates an epoch's input, Changes
-// batches the output, Traces picks its trace contexts, and Expiry deletes old keys.
 package table
 
 import (
@@ -44,7 +41,7 @@ var tableSpec = &operators.Spec{
 
 func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	c, schema := verb.Read(in), in.Inputs[0]
-	if c.Values[RowID].Set { // the table of a source has no such field
+	if c.Values[RowID].Set { // not c.Get: the `table` setting of a source has no `row_id`
 		return planNumbered(c, in)
 	}
 	key := c.Key("key")
@@ -102,7 +99,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		return l
 	}
 	plan.New = func() (operators.Operator, error) { return create(), nil }
-	if !plan.Expires { // rows that wait for the watermark are held whole
+	if !plan.Expires { // with `expire`, rows that wait for the watermark are stored with all their columns
 		plan.Final = storeOnlyRead(append(verb.ColumnsOf(schema, programs), key.Names...), create)
 	}
 	return plan, nil

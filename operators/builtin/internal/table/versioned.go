@@ -15,10 +15,11 @@ import (
 
 // Versioned answers lookups as of any event time that can still be requested.
 //
-// Nearly all lookups want a key's latest row. Rows up to a horizon are therefore stored as in the
-// table operator, and only later changes are pending, one by one. Once the horizon passes a
-// change, it becomes the key's latest row. (Storing a key's versions in one value would rewrite them
-// on every change, and stall a table that is read far ahead of the streams.)
+// Nearly all lookups want a key's latest row. The horizon is the earliest time that a lookup can still ask for. Rows up
+// to the horizon are therefore stored as in the table operator, one for each key. Each later change is stored
+// separately, and is called pending. Once the horizon passes a change, the change is promoted: it becomes its key's
+// latest row. (Storing a key's versions in one value would rewrite them on every change, and stall a table that is read
+// far ahead of the streams.)
 //
 // Pending changes are indexed by key while they are all in memory. Once some are evicted they are
 // scanned instead, until they fit again. So a table can be any distance ahead of its stream.
@@ -32,20 +33,20 @@ type Versioned struct {
 	horizon  int64   // no lookup asks for an earlier time
 
 	view      *statestore.View
-	state     *statestore.Tables // the pending changes; see laterLayout
-	pending   *statestore.Table  // their table in state
-	indexed   bool               // index has all of later
-	evictions uint64             // of state, when index was built
+	state     *statestore.Tables // the pending changes; see pendingLayout
+	pending   *statestore.Table  // the only table of pending changes in state; set by begin
+	indexed   bool               // index holds all pending changes
+	evictions uint64             // state's count of evictions when index was built
 	index     changeIndex
 	scan      changeScan
 
 	truncating       keyWalk
-	pendingTruncated bool // the walk has passed later, and is in rows
+	pendingTruncated bool // Truncate has finished with the pending changes, and now walks over rows
 
 	key     []byte
 	keys    statekey.Builder
 	now     []int32           // rows of a batch before the horizon
-	ahead   []int32           // the other rows
+	ahead   []int32           // rows of a batch at or after the horizon, which become pending
 	matches []statestore.Slot // by located row: its pending change, or 0
 	due     []statestore.Slot // changes to promote
 }
@@ -67,8 +68,8 @@ func (c change) compare(o change) int {
 
 const pendingSpace = 2
 
-// A change in state has one word, holdsRow or isDeleted, and the row without its key. Its key
-// is the order of change (8 bytes each) and then the table's key.
+// A pending change is stored as one word, holdsRow or isDeleted, and the row without its key columns. Its state key is
+// the change's time, origin and offset (8 bytes each), followed by the table's key.
 var pendingLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 const changeOrder = 24
@@ -189,8 +190,8 @@ func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) (err error) {
 	return p.index.account(p.view)
 }
 
-// locateReplaced prepares replaced for the rows of b. If the pending changes are not indexed, it
-// indexes just those that it needs.
+// locateReplaced looks up the rows that the changes in b replace, so that the method replaced can return them. If the
+// pending changes are not indexed, it indexes only the changes that it needs.
 func (p *Versioned) locateReplaced(b *columnar.Batch) error {
 	if err := p.beginLookups(); err != nil {
 		return err
@@ -209,7 +210,7 @@ func (p *Versioned) replaced(n int, key []byte) ([]byte, bool) {
 	return p.rows.Row(n)
 }
 
-// storePending stores the changes of b, which are those in p.ahead.
+// storePending stores the rows p.ahead of b as pending changes.
 func (p *Versioned) storePending(b *columnar.Batch, out operators.Output) error {
 	origin := columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
 	changeAt := func(i int32, slot statestore.Slot) change {
@@ -250,7 +251,7 @@ func (p *Versioned) storePending(b *columnar.Batch, out operators.Output) error 
 			return err
 		}
 	}
-	return removeAll(p.pending, slices.DeleteFunc(slots, func(s statestore.Slot) bool { return words[s] != 0 })) // those that failed
+	return removeAll(p.pending, slices.DeleteFunc(slots, func(s statestore.Slot) bool { return words[s] != 0 })) // the slots of rows that failed
 }
 
 // Locate looks up the keys of a batch, for Row.
@@ -301,11 +302,11 @@ func (p *Versioned) Advance(watermark int64) error {
 	if err := promoteBefore(to); err != nil {
 		return err
 	}
-	p.horizon = to // only now, so that no change overtakes an older one that is still pending
+	p.horizon = to // set last, so that no change overtakes an older change that is still pending
 	return p.rows.Watermark(p.horizon, nil)
 }
 
-// promoteIndexed promotes the changes before t, while they are indexed.
+// promoteIndexed promotes the changes before t, and finds them through p.index. It can return operators.ErrUnfinished.
 func (p *Versioned) promoteIndexed(t int64) error {
 	for {
 		p.due = p.due[:0]
@@ -324,7 +325,7 @@ func (p *Versioned) promoteIndexed(t int64) error {
 	}
 }
 
-// promoteScanned promotes the changes before t, while they are not indexed.
+// promoteScanned promotes the changes before t, and finds them by a scan. It can return operators.ErrUnfinished.
 func (p *Versioned) promoteScanned(t int64) (err error) {
 	c := p.scan.open(p.pending, timeKey(t), 0)
 	for c.Next() {
@@ -341,8 +342,8 @@ func (p *Versioned) promoteScanned(t int64) (err error) {
 	return c.Err()
 }
 
-// promote makes the oldest changes, which are in order, the latest rows of their keys. All future
-// changes are later, so a delete needs no tombstone.
+// promote makes pending changes the latest rows of their keys. They must be the oldest pending changes, in order. All
+// future changes are later, so a delete needs no tombstone.
 func (p *Versioned) promote(changes []statestore.Slot) error {
 	if len(changes) == 0 {
 		return nil

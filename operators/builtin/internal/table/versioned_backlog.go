@@ -10,24 +10,25 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// lastTimesNamespace is the table of laterSpace that serves rule 2 of backlog. It maps a split and a key to
-// the time of their last change, and is dropped once the horizon moves.
+// lastTimesNamespace is the namespace in pendingSpace that serves rule 2 of backlog. It maps a split and a key to the
+// time of the key's last change in that split, and is dropped once the horizon moves.
 const lastTimesNamespace = 1
 
-// backlog is the part of a Versioned that keeps the versions which a dated source held at its first start.
-// They arrive below operators.SinceEver, like a snapshot; see operators.Plan.Dated.
+// backlog is the part of a Versioned that handles the records which a dated source already held at the pipeline's first
+// start. A source is dated if those records count as versions with their own event times, and not as a snapshot. They
+// arrive with times below operators.SinceEver, as a snapshot's rows do; see operators.Plan.Dated.
 //
-//  1. A key's earliest version is valid since ever, because compaction or retention may have removed those
+//  1. A key's earliest version is valid since ever, because compaction or retention may have removed versions
 //     before it. It is stored like a snapshot's row, so a table with one version of each key costs no more.
-//  2. Every other version is pending from its own time, but not before its key's previous one in the split.
-//     So the last one wins in the end, as it does in the table.
+//  2. Every other version is pending from its own time, but not before its key's previous version in the split.
+//     So the last version wins in the end, as it does in the table.
 //
 // The outcome does not depend on how the splits interleave.
 type backlog struct {
-	rows   []int32           // of a batch
-	slots  []statestore.Slot // parallel to them: their keys in Versioned.rows
-	times  []int64           // the batch's event times, with those of rule 2
-	origin uint64            // of the batch
+	rows   []int32           // the rows of the current batch that belong to the backlog
+	slots  []statestore.Slot // parallel to rows: the slots of their keys in Versioned.rows
+	times  []int64           // a copy of the batch's event times, changed for the rows that rule 2 makes pending
+	origin uint64            // the rank of the batch's split; see columnar.Origin.Rank
 	one    statekey.Builder
 	key    []byte
 }
@@ -35,8 +36,9 @@ type backlog struct {
 // DatedOnDisk reports whether the table is dated, and its pending changes are not all in memory.
 func (p *Versioned) DatedOnDisk() bool { return p.Dated && p.state.At(0).Partial() }
 
-// keepsBacklog reports whether changes below operators.SinceEver are versions. That outlasts an edit of the
-// source, or else the pending versions would replace the rest of the snapshot.
+// keepsBacklog reports whether changes below operators.SinceEver count as versions. Once a backlog has begun, that
+// stays true even if an edit makes the source undated. Otherwise the pending versions would replace the rest of the
+// snapshot.
 func (p *Versioned) keepsBacklog() bool {
 	return p.Dated || p.state.Lookup(lastTimesNamespace) != nil
 }
@@ -65,7 +67,8 @@ func (p *Versioned) placeBacklog(b *columnar.Batch) (*columnar.Batch, error) {
 	return &dated, nil
 }
 
-// placeVersion does that for row i, whose key has slot s in p.rows.
+// placeVersion decides whether row i is its key's earliest version or a pending change, and adds it to p.now or
+// p.ahead. s is the key's slot in p.rows.
 func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) (err error) {
 	k, words := &p.backlog, p.rows.rows.Words()[s:]
 	next := change{time: b.EventTime[i] + operators.Ever, origin: k.origin, offset: uint64(b.Pos.Offset[i])}
@@ -73,7 +76,7 @@ func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) 
 		return p.reserveEarliest(i, s, next)
 	}
 	held := change{time: columnar.FromOrderedInt64(words[latestTime]), origin: words[latestOrigin], offset: words[latestOffset], slot: s}
-	sinceEver := held.time < operators.SinceEver // otherwise the split is new, and the horizon has passed that row
+	sinceEver := held.time < operators.SinceEver // if false, the split is new, and the horizon has passed the stored row
 	if sinceEver {
 		held.time += operators.Ever
 	}
@@ -97,8 +100,8 @@ func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) 
 	return nil
 }
 
-// reserveEarliest makes row i the earliest version of its key. Until the row is applied, a delete that loses against it
-// holds its place, for the batch's later rows to compare with.
+// reserveEarliest makes row i the earliest version of its key. Until the row is applied, slot s holds a placeholder
+// with which the batch's later rows are compared. The placeholder is a delete that loses against row i.
 func (p *Versioned) reserveEarliest(i int32, s statestore.Slot, c change) error {
 	p.now = append(p.now, i)
 	words := [latestWords]uint64{isDeleted, columnar.OrderedInt64(p.backlog.times[i]), c.origin, c.offset}
@@ -125,7 +128,7 @@ func (p *Versioned) postpone(partition int32, key []byte, c change) (err error) 
 	return p.pending.SetBlob(c.slot, 0, p.rows.rows.Blob(held, latestValues))
 }
 
-// raiseLastTime records a change, and returns the highest time of its key in its split.
+// raiseLastTime records the time of change c, and returns the highest time that its key has had in its split.
 func (p *Versioned) raiseLastTime(partition int32, key []byte, c change) (int64, error) {
 	k, times := &p.backlog, p.state.At(lastTimesNamespace)
 	k.key = append(binary.BigEndian.AppendUint64(k.key[:0], c.origin), key...)

@@ -13,19 +13,20 @@ type changeIndex struct {
 	by      map[string]*history
 	spare   []*history
 	queue   changeQueue
-	charged int64 // bytes
+	charged int64 // bytes charged to the memory budget
 }
 
 // history holds one key's pending changes.
 type history struct {
 	rowbuffer.SortedList[change]
-	lastRead change // the one with the highest offset; its slot is 0 if that is not known
+	lastRead change // the change with the highest offset; its slot is 0 if that change is not known
 }
 
 // maxSpareHistories limits the empty histories kept for reuse.
 const maxSpareHistories = 1024
 
-// What a changeIndex takes for each change and each key, with the slack of its slices and its map.
+// The bytes of memory that a changeIndex uses for each change and each key, including the slack of its slices and its
+// map.
 const (
 	indexedChangeBytes = 80
 	indexedKeyBytes    = 112

@@ -10,15 +10,15 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// changeScan does the work of a changeIndex for pending changes that do not fit in memory. They
-// are stored in order of time, so one pass answers a whole batch, and stops at its latest row.
+// changeScan does the work of a changeIndex for pending changes that do not fit in memory. The changes are stored in
+// order of time, so one pass answers the lookups of a whole batch. The pass stops at the batch's latest event time.
 type changeScan struct {
-	floor  []byte // no stored key is below it; starting there skips the deleted ones
+	floor  []byte // no stored key is below floor; a scan starts there to skip the deleted keys
 	cursor statestore.Cursor
 
-	keys   NetChanges // only numbers the keys of a batch
-	chosen []choice   // by key
-	byTime []int      // indexes of rows
+	keys   NetChanges // used only to give each distinct key of a batch an index
+	chosen []choice   // by index in keys
+	byTime []int      // indexes into the selected rows, sorted by event time
 	wanted statekey.Builder
 	rows   []int // by wanted change: the index of the row that it is for
 	key    []byte
@@ -54,7 +54,8 @@ func (s *changeScan) each(later *statestore.Table, b *columnar.Batch, to []byte,
 	return c.Err()
 }
 
-// want adds the change that is chosen for key k to those to fetch, and reports whether there is one.
+// want adds the chosen change of key k to s.wanted, the changes to fetch. It reports whether the key has a chosen
+// change.
 func (s *changeScan) want(k int32) bool {
 	if s.chosen[k].found {
 		order := s.chosen[k].order()
@@ -124,7 +125,7 @@ func (s *changeScan) lastRead(later *statestore.Table, b *columnar.Batch, fn fun
 	return nil
 }
 
-// sampleRows is the number of changes from which size estimates all.
+// sampleRows is the number of changes that size reads to estimate the size of all changes.
 const sampleRows = 64
 
 // size estimates the bytes that all changes would take in memory, with their index.
