@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-func TestTakenRowsKeepTheTracesOfTheirBlocks(t *testing.T) {
+func TestResultsKeepTheTracesOfTheirBlocks(t *testing.T) {
 	side := &boundedSide{schema: &columnar.Schema{}}
 	var inputs [2]*columnRows
 	for input, contexts := range [2][]string{{"", "left", ""}, {"right", "", ""}} {
