@@ -189,27 +189,6 @@ func (p *Progress) readWith(n *dsl.Node) ([]*dsl.Node, string) {
 // ForgetOutage stops showing what a connector has reported, without claiming that the outage is over.
 func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{node: n}, "") }
 
-// sourceWarning is a connectors.Read.Warning and its source.
-type sourceWarning struct{ source, text string }
-
-// maxWarned bounds the warnings that a run remembers, since they can quote input. Beyond it, all start over.
-const maxWarned = 1000
-
-// WarnOnce logs each distinct warning once per run.
-func (w *worker) WarnOnce(source, text string) {
-	warning := sourceWarning{source, text}
-	w.mu.Lock()
-	known := w.warned[warning]
-	if !known && len(w.warned) == maxWarned {
-		clear(w.warned)
-	}
-	w.warned[warning] = true
-	w.mu.Unlock()
-	if !known {
-		w.logger.Warn("check the input of a source", "source", source, "note", text)
-	}
-}
-
 // Status returns the Status of a snapshot, at a fraction of the cost.
 func (w *worker) Status() Status {
 	status := StatusStandby

@@ -1,0 +1,51 @@
+package monitor
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Gauge publishes the watermark of a chain.
+type Gauge struct {
+	at       atomic.Int64 // the last one below MaxTime
+	released atomic.Bool  // it has reached MaxTime
+}
+
+// NewGauge returns a gauge at MinTime.
+func NewGauge() *Gauge {
+	g := &Gauge{}
+	g.Set(columnar.MinTime)
+	return g
+}
+
+// Set publishes a watermark.
+func (g *Gauge) Set(t int64) {
+	if t == columnar.MaxTime {
+		g.released.Store(true)
+	} else {
+		g.at.Store(t)
+	}
+}
+
+// Holding returns the lowest watermark of the chains that have not reached MaxTime, or MaxTime.
+func Holding(gauges []*Gauge) int64 {
+	least := columnar.MaxTime
+	for _, g := range gauges {
+		if !g.released.Load() {
+			least = min(least, g.at.Load())
+		}
+	}
+	return least
+}
+
+// leastWatermark returns the lowest watermark, or how far the chains came if all have ended.
+func leastWatermark(gauges []*Gauge) time.Time {
+	reached := columnar.MinTime
+	for _, g := range gauges {
+		reached = max(reached, g.at.Load())
+	}
+	return eventtime.Time(min(Holding(gauges), reached))
+}
