@@ -42,16 +42,16 @@ type Book struct {
 	requests  map[string]*redrive.Request // without an outcome
 	end       int64
 
-	horizon uint64
-	aged    uint64          // the outcomes of all epochs before it are older than outcomesKept
-	useless map[string]bool // the keys of lower horizons, and of requests below the horizon
+	horizon       uint64
+	expiredBefore uint64          // the outcomes of all epochs before it are older than outcomesKept
+	obsoleteKeys  map[string]bool // the keys of lower horizons, and of requests below the horizon
 }
 
 // NewBook returns a book that has read nothing.
 func NewBook(c *client.Client, topic string) *Book {
 	return &Book{
 		Outcomes: map[string]redrive.Outcome{}, client: c, partition: client.TopicPartition{Topic: topic},
-		requests: map[string]*redrive.Request{}, useless: map[string]bool{},
+		requests: map[string]*redrive.Request{}, obsoleteKeys: map[string]bool{},
 	}
 }
 
@@ -86,7 +86,7 @@ func (b *Book) apply(r *record.Record) error {
 		b.Outcomes[key] = o
 		delete(b.requests, key)
 		if time.Since(time.UnixMilli(r.Timestamp)) > outcomesKept {
-			b.aged = max(b.aged, o.Epoch+1)
+			b.expiredBefore = max(b.expiredBefore, o.Epoch+1)
 		}
 	} else if key, ok := strings.CutPrefix(string(r.Key), requestPrefix); ok && !b.Has(key) {
 		q := &redrive.Request{Key: key}

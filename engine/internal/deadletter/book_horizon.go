@@ -27,12 +27,12 @@ func (b *Book) BelowHorizon(epoch uint64) bool { return epoch < b.horizon }
 // Expire deletes the outcomes that no letter needs. oldestLetter is the least epoch among the pipeline's letters,
 // which must have been read after the book.
 func (b *Book) Expire(ctx context.Context, oldestLetter uint64) error {
-	horizon := min(oldestLetter, b.aged)
+	horizon := min(oldestLetter, b.expiredBefore)
 	for _, q := range b.requests {
 		horizon = min(horizon, q.Epoch)
 	}
 	horizon = max(horizon, b.horizon)
-	keys := slices.Collect(maps.Keys(b.useless))
+	keys := slices.Collect(maps.Keys(b.obsoleteKeys))
 	for key, o := range b.Outcomes {
 		if o.Epoch < horizon { // the request goes first, for earlier releases, which know no horizon
 			keys = append(keys, requestPrefix+key, outcomePrefix+key)
@@ -63,13 +63,13 @@ func (b *Book) applyHorizon(text string) {
 		return
 	}
 	if b.horizon > 0 {
-		b.useless[horizonKey(min(epoch, b.horizon))] = true
+		b.obsoleteKeys[horizonKey(min(epoch, b.horizon))] = true
 	}
 	b.horizon = max(epoch, b.horizon)
 }
 
 func (b *Book) applyTombstone(key string) {
-	delete(b.useless, key)
+	delete(b.obsoleteKeys, key)
 	if id, ok := strings.CutPrefix(key, outcomePrefix); ok {
 		delete(b.Outcomes, id)
 	} else if id, ok := strings.CutPrefix(key, requestPrefix); ok {
@@ -81,7 +81,7 @@ func (b *Book) voidBelowHorizon() {
 	for key, q := range b.requests {
 		if b.BelowHorizon(q.Epoch) {
 			delete(b.requests, key)
-			b.useless[requestPrefix+key] = true
+			b.obsoleteKeys[requestPrefix+key] = true
 		}
 	}
 }

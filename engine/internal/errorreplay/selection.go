@@ -26,8 +26,8 @@ type selection struct {
 	records map[string]bool    // that wait or are chosen, by ID
 	bytes   int                // of those
 	refused tally
-	// outdated holds the letters that the router refuses, until it is known whether a newer one stands for them.
-	outdated []refusal
+	// routerRefusals holds the letters that the router refuses, until it is known whether a newer one stands for them.
+	routerRefusals []refusal
 	// retried holds the nodes towards which a record was redriven when it failed again.
 	retried map[failure][]string
 }
@@ -95,8 +95,8 @@ func (s *selection) consider(l *deadletter.Letter) {
 		return
 	}
 	switch why := s.router.Refusal(source, q); {
-	case why != "" && len(s.outdated) < s.options.MaxRecords:
-		s.outdated = append(s.outdated, refusal{q.RecordID, l.Source, l.Node, why})
+	case why != "" && len(s.routerRefusals) < s.options.MaxRecords:
+		s.routerRefusals = append(s.routerRefusals, refusal{q.RecordID, l.Source, l.Node, why})
 	case why != "":
 		s.refused.add(l.Source, l.Node, why, 1)
 	case !s.records[q.RecordID] && (len(s.records) >= s.options.MaxRecords || s.bytes >= s.options.MaxBytes):
@@ -162,9 +162,9 @@ func (s *selection) request(l *deadletter.Letter, source *dsl.Node) *redrive.Req
 	return q
 }
 
-// cutOff reports whether a letter may hold only the beginning of its record: the record was too large for the
+// mayBeTruncated reports whether a letter may hold only the beginning of its record: the record was too large for the
 // dead-letter topic, or longer than a source of text reads.
-func cutOff(l *deadletter.Letter) bool {
+func mayBeTruncated(l *deadletter.Letter) bool {
 	return len(l.Raw) == monitor.ErrorPartBytes || strings.Contains(l.Cause, "(max_line)")
 }
 
@@ -177,7 +177,7 @@ func (s *selection) useLetter(c *choice) string {
 	switch {
 	case c.letter.Raw == nil:
 		return gone + "the letter does not hold the record"
-	case cutOff(c.letter):
+	case mayBeTruncated(c.letter):
 		return gone + "the letter holds only the record's beginning"
 	case gone == "":
 		return ""
@@ -211,7 +211,7 @@ func (s *selection) refusals() []Count {
 	for _, c := range s.chosen {
 		entering[[2]string{c.RecordID, c.letter.Node}] = true
 	}
-	for _, l := range s.outdated {
+	for _, l := range s.routerRefusals {
 		if !entering[[2]string{l.record, l.node}] {
 			s.refused.add(l.source, l.node, l.why, 1)
 		}

@@ -44,7 +44,7 @@ func (s *selection) fetchOriginals(ctx context.Context) error {
 func (s *selection) useOriginal(c *choice, original *record.Record) bool {
 	r, raw := &c.Record, c.letter.Raw
 	switch {
-	case raw == nil || bytes.Equal(raw, original.Value) || cutOff(c.letter) && bytes.HasPrefix(original.Value, raw):
+	case raw == nil || bytes.Equal(raw, original.Value) || mayBeTruncated(c.letter) && bytes.HasPrefix(original.Value, raw):
 		grows := len(original.Value) - len(raw)
 		if s.bytes += grows; grows > 0 && s.bytes-grows >= s.options.MaxBytes {
 			delete(s.chosen, c.Key)
@@ -52,7 +52,7 @@ func (s *selection) useOriginal(c *choice, original *record.Record) bool {
 			return true
 		}
 		r.Value, r.Cause = bytes.Clone(original.Value), ""
-	case cutOff(c.letter) || !plan.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
+	case mayBeTruncated(c.letter) || !plan.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
 		return false
 	} // Otherwise the letter holds one row of the record.
 	r.Key = bytes.Clone(original.Key)

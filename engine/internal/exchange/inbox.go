@@ -149,8 +149,8 @@ func (in *Inbox) put(sender int, m Message) error {
 	return nil
 }
 
-// behind reports whether rows wait for the task.
-func (in *Inbox) behind() bool {
+// hasQueuedRows reports whether rows wait for the task.
+func (in *Inbox) hasQueuedRows() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.batches > 0
@@ -178,14 +178,14 @@ func (in *Inbox) wake() {
 		i := (in.woken + k) % n
 		if q := &in.senders[i]; q.waiting && in.admits(q) {
 			in.woken = (i + 1) % n
-			in.free(q)
+			in.wakeSender(q)
 			return
 		}
 	}
 }
 
-// free ends a sender's wait; put then checks for space again.
-func (in *Inbox) free(q *senderQueue) {
+// wakeSender ends a sender's wait; put then checks for space again.
+func (in *Inbox) wakeSender(q *senderQueue) {
 	if q.waiting {
 		q.waiting = false
 		in.waiting--
@@ -289,7 +289,7 @@ func (in *Inbox) Close(err error) {
 	}
 	in.ready.Broadcast()
 	for i := range in.senders {
-		in.free(&in.senders[i])
+		in.wakeSender(&in.senders[i])
 	}
 }
 

@@ -62,8 +62,8 @@ func (o *Outlet) Push(b *columnar.Batch) error {
 	return o.rows(0, 0, b, o.selected, Carry{Positions: true})
 }
 
-// ship sends the rows of b to the shards that s.rows names.
-func (in *Input) ship(b *columnar.Batch) error {
+// sendToShards sends the rows of b to the shards that s.rows names.
+func (in *Input) sendToShards(b *columnar.Batch) error {
 	s := in.s
 	for shard, rows := range s.rows {
 		if len(rows) == 0 {
@@ -149,7 +149,7 @@ func (in *Input) Refit(sent *columnar.Schema, convert func(*columnar.Batch) (*co
 // tells it from the epoch's other messages, and is not 0.
 func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 	if a.kind == CompleteKind && len(a.rest) == 1 {
-		return s.Broadcast(Message{Kind: CompleteKind, Reading: readingIn(epoch, int64(a.number)), KeepsMissing: a.rest[0] == 1})
+		return s.Broadcast(Message{Kind: CompleteKind, Reading: readingID(epoch, int64(a.number)), KeepsMissing: a.rest[0] == 1})
 	}
 	if a.number >= uint64(len(s.inputs)) {
 		return errMessage
@@ -171,7 +171,7 @@ func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 		}
 	}
 	if b.Pos != nil && b.Pos.Reading != 0 {
-		b.Pos.Reading = readingIn(epoch, b.Pos.Reading)
+		b.Pos.Reading = readingID(epoch, b.Pos.Reading)
 	}
 	in.encodeKeys(b)
 	for _, partition := range s.keys.Partition[:b.Rows] {
@@ -179,10 +179,10 @@ func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 			return fmt.Errorf("%w: it has a row of state partition %d, which another shard owns", errMessage, partition)
 		}
 	}
-	s.divide(b)
-	return in.deliver(b, id)
+	s.groupByDestination(b)
+	return in.sendToTasks(b, id)
 }
 
-// readingIn numbers a reading anew. Its source counts from 1 after a restart, but the tasks of other shards
+// readingID numbers a reading anew. Its source counts from 1 after a restart, but the tasks of other shards
 // may still have staged a reading that was never completed.
-func readingIn(epoch uint64, reading int64) int64 { return int64(epoch<<24) + reading }
+func readingID(epoch uint64, reading int64) int64 { return int64(epoch<<24) + reading }

@@ -156,11 +156,11 @@ func (in *Input) Push(b *columnar.Batch) error {
 
 // send passes each row of b to the task or the shard that owns its key in s.keys.
 func (in *Input) send(b *columnar.Batch) error {
-	in.s.divide(b)
+	in.s.groupByDestination(b)
 	if in.s.outlet != nil {
-		return in.ship(b)
+		return in.sendToShards(b)
 	}
-	return in.deliver(b, 0)
+	return in.sendToTasks(b, 0)
 }
 
 // carried returns what the operator gets of b.
@@ -172,8 +172,8 @@ func (in *Input) carried(b *columnar.Batch) Carry {
 	}
 }
 
-// deliver copies the rows of b to the tasks that s.rows names. id becomes Message.ID.
-func (in *Input) deliver(b *columnar.Batch, id int64) error {
+// sendToTasks copies the rows of b to the tasks that s.rows names. id becomes Message.ID.
+func (in *Input) sendToTasks(b *columnar.Batch, id int64) error {
 	s, what := in.s, in.carried(b)
 	keys := &s.keys
 	if s.to.OmitsKeys {
@@ -204,8 +204,8 @@ func (in *Input) encodeKeys(b *columnar.Batch) {
 	s.encode.Encode(b, in.key, int32(len(s.owner)), &s.keys)
 }
 
-// divide sets s.rows from s.keys.
-func (s *Sender) divide(b *columnar.Batch) {
+// groupByDestination sets s.rows from s.keys.
+func (s *Sender) groupByDestination(b *columnar.Batch) {
 	sel := b.Sel
 	if sel == nil {
 		for len(s.all) < b.Rows {

@@ -49,8 +49,8 @@ var (
 type Combiners struct {
 	guard func(func() error) error
 	off   *atomic.Bool
-	// turns bounds the combiners within a shard, where a chain holds one while it waits for a full inbox.
-	turns chan struct{}
+	// slots bounds the combiners within a shard, where a chain holds one while it waits for a full inbox.
+	slots chan struct{}
 
 	mu     sync.Mutex
 	idle   []*combiner // the last one was used last
@@ -69,7 +69,7 @@ func (c *combiner) full() bool { return c.scratch.MemoryBytes() >= combinerBytes
 
 // NewCombiners returns combiners that call the operator's code through guard, and rest while off is set.
 func NewCombiners(guard func(func() error) error, off *atomic.Bool) *Combiners {
-	return &Combiners{guard: guard, off: off, turns: make(chan struct{}, 4*runtime.GOMAXPROCS(0))}
+	return &Combiners{guard: guard, off: off, slots: make(chan struct{}, 4*runtime.GOMAXPROCS(0))}
 }
 
 // combining is a sender's part in its hop's Combiners.
@@ -91,12 +91,12 @@ func (s *Sender) CombineWith(all *Combiners, admit func() error) {
 // get the rows, so that a few chains do not take on the work of many tasks.
 func (in *Input) combineBatch(b *columnar.Batch) error {
 	s, with := in.s, in.s.combining
-	if !hasFewKeys(b, &s.keys) || !slices.ContainsFunc(s.to.Inboxes, (*Inbox).behind) || with.bypasses(b.Len()) {
+	if !hasFewKeys(b, &s.keys) || !slices.ContainsFunc(s.to.Inboxes, (*Inbox).hasQueuedRows) || with.bypasses(b.Len()) {
 		return in.send(b)
 	}
 	select {
-	case with.turns <- struct{}{}:
-		defer func() { <-with.turns }()
+	case with.slots <- struct{}{}:
+		defer func() { <-with.slots }()
 	default:
 		return in.send(b)
 	}
@@ -254,7 +254,7 @@ func (s *Sender) flush(pays payoff, all ...*combiner) error {
 		c.sent = 0
 	}
 	if pays.reduction*sent > offered {
-		s.combining.rest(pays.bypass * offered)
+		s.combining.bypassNext(pays.bypass * offered)
 	}
 	return nil
 }
@@ -312,7 +312,7 @@ func (all *Combiners) giveBack(some ...*combiner) {
 	all.idle = append(all.idle, some...)
 }
 
-func (all *Combiners) rest(rows int) {
+func (all *Combiners) bypassNext(rows int) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.bypass = max(all.bypass, rows)

@@ -248,7 +248,7 @@ func TestWithinAShardABatchIsCombinedWhereItPays(t *testing.T) {
 		"after a failure":    {func(r *combineRig) { behind(r); r.off.Store(true) }, 800, 3, 801, 0},
 		"all combiners are in use": {func(r *combineRig) {
 			behind(r)
-			r.receiver.combining.turns = nil
+			r.receiver.combining.slots = nil
 		}, 800, 3, 801, 0},
 		"after a large partial": {func(r *combineRig) {
 			behind(r)

@@ -20,9 +20,9 @@ import (
 
 const (
 	// The last epoch is looked up this often, and as often as shortestLook allows while an append waits.
-	lookEvery    = time.Second
-	shortestLook = 50 * time.Millisecond
-	lookTimeout  = 10 * time.Second
+	refreshEvery   = time.Second
+	minRefreshGap  = 50 * time.Millisecond
+	refreshTimeout = 10 * time.Second
 	// drainTimeout is how long a clean stop waits for the pipeline to read what this worker has received.
 	drainTimeout = 5 * time.Second
 )
@@ -61,9 +61,9 @@ type Options struct {
 //  3. Trimming keeps every unread record, and the last cursor.
 type Set struct {
 	Options
-	queues map[*dsl.Node]*queue
-	hurry  wait.Signal             // asks for a look at the last epoch
-	fail   context.CancelCauseFunc // ends the receivers of the current run
+	queues      map[*dsl.Node]*queue
+	wantRefresh wait.Signal             // asks for a look at the last epoch
+	fail        context.CancelCauseFunc // ends the receivers of the current run
 }
 
 // failure is the error with which a receiver has ended the run.
@@ -71,9 +71,9 @@ type failure struct{ error }
 
 // New returns the intakes of a plan, of which there may be none.
 func New(o Options) *Set {
-	s := &Set{Options: o, queues: map[*dsl.Node]*queue{}, hurry: wait.NewSignal()}
+	s := &Set{Options: o, queues: map[*dsl.Node]*queue{}, wantRefresh: wait.NewSignal()}
 	for _, n := range o.Plan.Intakes() {
-		s.queues[n] = newQueue(n, o.Plan, o.Client, s.hurry)
+		s.queues[n] = newQueue(n, o.Plan, o.Client, s.wantRefresh)
 	}
 	return s
 }
@@ -99,12 +99,12 @@ func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() er
 	var receivers, all sync.WaitGroup
 	for n, q := range s.queues {
 		if n.Source.Intake.Push {
-			receivers.Go(func() { s.repeat(ctx, q, s.push) })
+			receivers.Go(func() { s.keepReceiving(ctx, q, s.push) })
 		}
 	}
 	active := false
-	receivers.Go(func() { active = s.own(ctx) })
-	all.Go(func() { s.follow(stop) })
+	receivers.Go(func() { active = s.runWhileLeading(ctx) })
+	all.Go(func() { s.keepRefreshing(stop) })
 	all.Go(func() {
 		defer stopped()
 		receivers.Wait()
@@ -122,8 +122,8 @@ func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() er
 	}
 }
 
-// own runs, during each leadership, what only the active worker does. It reports whether ctx has ended during a leadership.
-func (s *Set) own(ctx context.Context) bool {
+// runWhileLeading runs, during each leadership, what only the active worker does. It reports whether ctx has ended during a leadership.
+func (s *Set) runWhileLeading(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		leadership, err := s.AwaitLeadership(ctx)
 		if err != nil {
@@ -133,7 +133,7 @@ func (s *Set) own(ctx context.Context) bool {
 		for n, q := range s.queues {
 			running.Go(func() { s.trim(leadership, q) })
 			if !n.Source.Intake.Push {
-				running.Go(func() { s.repeat(leadership, q, s.pull) })
+				running.Go(func() { s.keepReceiving(leadership, q, s.pull) })
 			}
 		}
 		running.Wait()
@@ -141,8 +141,8 @@ func (s *Set) own(ctx context.Context) bool {
 	return true
 }
 
-// repeat calls receive until ctx ends, the source has no more to receive, or its setup is wrong.
-func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context, *queue, connectors.Env) error) {
+// keepReceiving calls receive until ctx ends, the source has no more to receive, or its setup is wrong.
+func (s *Set) keepReceiving(ctx context.Context, q *queue, receive func(context.Context, *queue, connectors.Env) error) {
 	env := s.Connector(q.node)
 	h := &health{Health: env.Health(), connected: &q.connected, forget: func() { s.ForgetOutage(q.node) }}
 	defer h.end(ctx)
@@ -166,22 +166,22 @@ func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context
 	}
 }
 
-// follow keeps the queues up to date until ctx ends.
-func (s *Set) follow(ctx context.Context) {
-	for wait.For(ctx, shortestLook) == nil {
-		if err := s.look(ctx); err != nil && ctx.Err() == nil {
+// keepRefreshing keeps the queues up to date until ctx ends.
+func (s *Set) keepRefreshing(ctx context.Context) {
+	for wait.For(ctx, minRefreshGap) == nil {
+		if err := s.refreshQueues(ctx); err != nil && ctx.Err() == nil {
 			s.Logger.Debug("could not look at the intakes", "error", err) // appends fail too, and show that
 		}
 		select {
-		case <-time.After(lookEvery):
-		case <-s.hurry:
+		case <-time.After(refreshEvery):
+		case <-s.wantRefresh:
 		case <-ctx.Done():
 		}
 	}
 }
 
-func (s *Set) look(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (s *Set) refreshQueues(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	began := time.Now()
 	running, err := s.Running(ctx)

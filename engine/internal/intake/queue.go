@@ -26,7 +26,7 @@ const (
 	appendTimeout = 5 * time.Second
 	// staleAfter is the age at which a view no longer shows that the running version has the source, as
 	// on a worker that was frozen.
-	staleAfter = 3 * lookEvery
+	staleAfter = 3 * refreshEvery
 )
 
 var (
@@ -40,12 +40,12 @@ var (
 // The log counts offsets, not bytes. So the backlog is the bytes of this worker's unread appends, and for
 // all other unread offsets the mean size of the first unread records.
 type queue struct {
-	node       *dsl.Node
-	plan       *plan.Plan
-	client     *client.Client
-	maxBacklog int64
-	hurry      wait.Signal
-	connected  atomic.Bool
+	node        *dsl.Node
+	plan        *plan.Plan
+	client      *client.Client
+	maxBacklog  int64
+	wantRefresh wait.Signal
+	connected   atomic.Bool
 
 	mu      sync.Mutex // guards the rest
 	now     view
@@ -66,7 +66,7 @@ type view struct {
 type span struct{ end, offsets, bytes int64 }
 
 func newQueue(n *dsl.Node, p *plan.Plan, c *client.Client, hurry wait.Signal) *queue {
-	return &queue{node: n, plan: p, client: c, maxBacklog: cmp.Or(n.Source.Intake.MaxBacklog, defaultMaxBacklog), hurry: hurry, changed: make(chan struct{})}
+	return &queue{node: n, plan: p, client: c, maxBacklog: cmp.Or(n.Source.Intake.MaxBacklog, defaultMaxBacklog), wantRefresh: hurry, changed: make(chan struct{})}
 }
 
 // Topic implements connector.IntakeReading.
@@ -90,7 +90,7 @@ func (q *queue) await(ctx context.Context, ready func(view) bool) (view, error) 
 		if ready(now) {
 			return now, nil
 		}
-		q.hurry.Notify()
+		q.wantRefresh.Notify()
 		select {
 		case <-changed:
 		case <-ctx.Done():

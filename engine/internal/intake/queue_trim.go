@@ -21,8 +21,8 @@ func (s *Set) trim(ctx context.Context, q *queue) {
 		return
 	}
 	// The splits topic shows a commit a moment after it has ended.
-	began, keep := time.Now().Add(lookEvery), q.node.Source.Intake.Keep
-	for pause := 2 * lookEvery; wait.For(ctx, pause) == nil; pause = min(max(keep, lookEvery), trimEvery) {
+	began, keep := time.Now().Add(refreshEvery), q.node.Source.Intake.Keep
+	for pause := 2 * refreshEvery; wait.For(ctx, pause) == nil; pause = min(max(keep, refreshEvery), trimEvery) {
 		at := q.view()
 		if at.seen.Before(began) || at.Topic == "" {
 			continue

@@ -93,7 +93,7 @@ func (p *puller) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	if len(records) == 0 && bytes.Equal(cursor, p.cursor) {
 		return nil
 	}
-	if err := p.pause(ctx); err != nil {
+	if err := p.awaitRoomOrReport(ctx); err != nil {
 		return err
 	}
 	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -108,8 +108,8 @@ func (p *puller) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	return nil
 }
 
-// pause waits for room. A long wait is shown as an outage, since the other side may drop what it cannot queue.
-func (p *puller) pause(ctx context.Context) error {
+// awaitRoomOrReport waits for room. A long wait is shown as an outage, since the other side may drop what it cannot queue.
+func (p *puller) awaitRoomOrReport(ctx context.Context) error {
 	briefly, cancel := context.WithTimeout(ctx, appendTimeout)
 	defer cancel()
 	_, obstacle := p.awaitRoom(briefly)

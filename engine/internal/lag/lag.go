@@ -19,8 +19,8 @@ const (
 	interval = time.Second
 	// timeout is how long a source may take to answer before its lag becomes unknown.
 	timeout = 5 * time.Second
-	// patience is how long measurements must fail to count as an outage. Most failovers are shorter.
-	patience = 10 * time.Second
+	// outageAfter is how long measurements must fail to count as an outage. Most failovers are shorter.
+	outageAfter = 10 * time.Second
 )
 
 // Progress is how far a split has been committed.
@@ -101,7 +101,7 @@ func (m *Meter) Run(ctx context.Context, outage func(cause error)) {
 		case err == nil:
 			failing = time.Time{}
 			outage(nil)
-		case time.Since(failing) >= patience:
+		case time.Since(failing) >= outageAfter:
 			outage(err)
 		}
 	}

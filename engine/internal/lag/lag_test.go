@@ -56,7 +56,7 @@ func TestMeter(t *testing.T) {
 		after(9*time.Second, "stuck", 40, 10*time.Second, true)
 		src.end.Store(-1)
 		after(interval+timeout, "no answer", 0, 0, false)
-		after(interval+patience-timeout, "an outage", 0, 0, false)
+		after(interval+outageAfter-timeout, "an outage", 0, 0, false)
 		src.end.Store(10)
 		after(interval+timeout, "recovered", 0, 0, true)
 	})

@@ -35,8 +35,8 @@ const (
 	shareWindow    = 5 * time.Minute
 	// textOutranks is how long after a loss its text can outrank that of a later one.
 	textOutranks = time.Hour
-	// maxNamed bounds the warnings about losses of one run.
-	maxNamed = 1000
+	// maxLossWarnings bounds the warnings about losses of one run.
+	maxLossWarnings = 1000
 )
 
 // Loss is the rows or results that one node has lost for one reason: as late, at a limit, or in a backfill.
@@ -126,7 +126,7 @@ type lossKey struct {
 type lossBook struct {
 	mu       sync.Mutex
 	entries  map[lossKey]*lossEntry
-	named    map[lossName]bool
+	logged   map[lossWarning]bool
 	revision int64
 }
 
@@ -136,8 +136,8 @@ type lossEntry struct {
 	paused bool
 }
 
-// lossName identifies a warning.
-type lossName struct {
+// lossWarning identifies a warning.
+type lossWarning struct {
 	lossKey
 	blames bool
 	paused bool
@@ -163,11 +163,11 @@ func (p *Progress) Lose(n *dsl.Node, kind string, rows int64, text string) {
 	b := &p.losses
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := p.book(Lost{Node: n, Kind: kind, Rows: rows, Text: text}, time.Now())
+	e := p.addLoss(Lost{Node: n, Kind: kind, Rows: rows, Text: text}, time.Now())
 	event := e.Loss
 	event.Rows = rows
-	b.named[lossName{lossKey: lossKey{n, kind}}] = true
-	p.nameOnce(lossName{lossKey: lossKey{n, kind}, text: text}, event)
+	b.logged[lossWarning{lossKey: lossKey{n, kind}}] = true
+	p.logLossOnce(lossWarning{lossKey: lossKey{n, kind}, text: text}, event)
 }
 
 // LoseInEpoch reports rows that are lost if the open epoch commits.
@@ -186,10 +186,10 @@ func (p *Progress) CommitLosses(provisional bool) {
 	defer s.mu.Unlock()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	lost := p.takeLosses()
+	lost := p.drainEpochLosses()
 	read := p.advanceWindow(now)
 	for _, l := range lost {
-		e, key := p.book(l, now), lossKey{l.Node, l.Kind}
+		e, key := p.addLoss(l, now), lossKey{l.Node, l.Kind}
 		if provisional {
 			e.Provisional += l.Rows
 		}
@@ -198,10 +198,10 @@ func (p *Progress) CommitLosses(provisional bool) {
 		}
 	}
 	if read || len(lost) > 0 {
-		p.judgeShares()
+		p.markSeriousLosses()
 	}
 	if len(lost) > 0 && !p.graph.Bounded() && p.backfillOf == nil {
-		p.nameLosses()
+		p.logNewLosses()
 	}
 }
 
@@ -209,11 +209,11 @@ func (p *Progress) CommitLosses(provisional bool) {
 func (p *Progress) discardLosses() {
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
-	p.takeLosses()
+	p.drainEpochLosses()
 }
 
-// takeLosses returns and forgets what chains have reported and operators have counted since the last call.
-func (p *Progress) takeLosses() []Lost {
+// drainEpochLosses returns and forgets what chains have reported and operators have counted since the last call.
+func (p *Progress) drainEpochLosses() []Lost {
 	s := &p.lost
 	lost := s.open
 	s.open = nil
@@ -254,8 +254,8 @@ func (p *Progress) advanceWindow(now time.Time) (read bool) {
 	return read
 }
 
-// judgeShares sets Serious for the late and failed rows of the recent windows.
-func (p *Progress) judgeShares() {
+// markSeriousLosses sets Serious for the late and failed rows of the recent windows.
+func (p *Progress) markSeriousLosses() {
 	s, b := &p.lost, &p.losses
 	for key, rows := range s.recent {
 		e, serious := b.entries[key], time.Time{}
@@ -273,8 +273,8 @@ func (p *Progress) judgeShares() {
 	}
 }
 
-// book adds to the totals. The caller holds the book's lock.
-func (w *worker) book(l Lost, now time.Time) *lossEntry {
+// addLoss adds to the totals. The caller holds the addLoss's lock.
+func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 	b, key := &w.losses, lossKey{l.Node, l.Kind}
 	e := b.entries[key]
 	if e == nil {
@@ -295,8 +295,8 @@ func (w *worker) book(l Lost, now time.Time) *lossEntry {
 	return e
 }
 
-// nameLosses logs the losses that have not been named. The caller holds the book's lock.
-func (w *worker) nameLosses() {
+// logNewLosses logs the losses that have not been named. The caller holds the book's lock.
+func (w *worker) logNewLosses() {
 	for _, n := range w.graph.Nodes {
 		var kinds []string
 		for key := range w.losses.entries {
@@ -307,18 +307,18 @@ func (w *worker) nameLosses() {
 		slices.Sort(kinds)
 		for _, kind := range kinds {
 			if e := w.losses.entries[lossKey{n, kind}]; kind != LossFailed || !e.Serious.IsZero() {
-				w.nameOnce(lossName{lossKey: lossKey{n, kind}, blames: e.blamed > 0, paused: e.paused}, e.Loss)
+				w.logLossOnce(lossWarning{lossKey: lossKey{n, kind}, blames: e.blamed > 0, paused: e.paused}, e.Loss)
 			}
 		}
 	}
 }
 
-func (w *worker) nameOnce(name lossName, l Loss) {
+func (w *worker) logLossOnce(name lossWarning, l Loss) {
 	b := &w.losses
-	if b.named[name] || len(b.named) >= maxNamed {
+	if b.logged[name] || len(b.logged) >= maxLossWarnings {
 		return
 	}
-	b.named[name] = true
+	b.logged[name] = true
 	w.logger.Warn(l.String())
 }
 
@@ -339,5 +339,5 @@ func (w *worker) Losses() (all []Loss, revision int64) {
 func (w *worker) NameLosses() {
 	w.losses.mu.Lock()
 	defer w.losses.mu.Unlock()
-	w.nameLosses()
+	w.logNewLosses()
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// inBackfill ends the kind of a loss that a backfill has had.
-const inBackfill = "_in_replay"
+// backfillSuffix ends the kind of a loss that a backfill has had.
+const backfillSuffix = "_in_replay"
 
 // NewBackfill returns the progress of a backfill of g, which computes state for this shard. Call its EndBackfill
 // when it has read all.
@@ -29,9 +29,9 @@ func (p *Progress) EndBackfill() {
 		if key.kind == LossFailed || key.kind == LossLateKept {
 			continue
 		}
-		key.kind += inBackfill
-		booked := to.book(Lost{Node: key.node, Kind: key.kind, Rows: e.Rows, Text: "when input was read again, " + e.Text}, time.Now())
+		key.kind += backfillSuffix
+		booked := to.addLoss(Lost{Node: key.node, Kind: key.kind, Rows: e.Rows, Text: "when input was read again, " + e.Text}, time.Now())
 		booked.Serious = e.Serious
-		to.nameOnce(lossName{lossKey: key}, booked.Loss)
+		to.logLossOnce(lossWarning{lossKey: key}, booked.Loss)
 	}
 }

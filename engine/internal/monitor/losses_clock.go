@@ -36,7 +36,7 @@ func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
 	text := fmt.Sprintf("its time of arrival, %s, is %v ahead of this machine's clock, so rows are misdated, for ten times that long; "+
 		"if the clock is right now, stop all workers and run once with --drop-state %s, which sets the time back and keeps positions and totals",
 		at.UTC().Format(time.RFC3339), ahead.Round(time.Second), source.Name)
-	e := w.book(Lost{Node: source, Kind: LossClock, Text: text}, now)
+	e := w.addLoss(Lost{Node: source, Kind: LossClock, Text: text}, now)
 	w.Changed.Notify()
 	if begins {
 		w.logger.Warn(e.String())

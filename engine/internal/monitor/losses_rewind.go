@@ -21,7 +21,7 @@ func (r Recount) AddFrom(n *dsl.Node, from time.Time) {
 // Ends reports whether a loss is over. Input that has never reached a source stays lost.
 func (r Recount) Ends(l Loss) bool {
 	ofRowsRead := l.NodeKind == dsl.Operator || l.Kind == LossLate || l.Kind == LossLateKept || l.Kind == LossFailed ||
-		l.Kind == LossBackfill || strings.HasSuffix(l.Kind, inBackfill)
+		l.Kind == LossBackfill || strings.HasSuffix(l.Kind, backfillSuffix)
 	return ofRowsRead && slices.ContainsFunc(r[l.NodeKind], func(entry string) bool {
 		name, text, partly := strings.Cut(entry, "@")
 		from, err := time.Parse(time.RFC3339Nano, text)
@@ -35,6 +35,6 @@ func (w *worker) EndLosses(r Recount) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.entries, func(_ lossKey, e *lossEntry) bool { return r.Ends(e.Loss) })
-	maps.DeleteFunc(b.named, func(name lossName, _ bool) bool { return b.entries[name.lossKey] == nil })
+	maps.DeleteFunc(b.logged, func(name lossWarning, _ bool) bool { return b.entries[name.lossKey] == nil })
 	b.revision++
 }

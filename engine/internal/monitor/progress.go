@@ -34,13 +34,13 @@ type Progress struct {
 	Ended                   atomic.Bool
 	Backfill                atomic.Pointer[Progress] // of the backfill that is rebuilding state
 
-	run     uint64 // random; tells these counters from the shard's in another process
-	stats   map[*dsl.Node]*Node
-	ports   map[plan.Port]*Port
-	edges   []*Port // the ports that a node reads
-	results map[*dsl.Node]*Sampler
-	lost    shardLosses
-	fronts  atomic.Pointer[WatermarkStatus]
+	run             uint64 // random; tells these counters from the shard's in another process
+	stats           map[*dsl.Node]*Node
+	ports           map[plan.Port]*Port
+	edges           []*Port // the ports that a node reads
+	results         map[*dsl.Node]*Sampler
+	lost            shardLosses
+	watermarkStatus atomic.Pointer[WatermarkStatus]
 }
 
 // Node measures one node over all its instances.
@@ -74,7 +74,7 @@ func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorTex
 // NewProgress returns the progress of a worker that is starting, which is also that of its shard 0.
 func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 	w := &worker{watchdogs: &watchdogSet{}, graph: g, logger: logger, Monitor: newMonitor(g), Changed: wait.NewSignal(), warned: map[sourceWarning]bool{}}
-	w.losses.entries, w.losses.named = map[lossKey]*lossEntry{}, map[lossName]bool{}
+	w.losses.entries, w.losses.logged = map[lossKey]*lossEntry{}, map[lossWarning]bool{}
 	p := w.newShard(StatusStarting)
 	w.shards = map[int]*Progress{0: p}
 	return p
@@ -83,7 +83,7 @@ func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 func (w *worker) newShard(status Status) *Progress {
 	p := &Progress{worker: w, run: rand.Uint64(), stats: map[*dsl.Node]*Node{}, ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}}
 	p.lost = shardLosses{counted: map[lossKey]int64{}, inBefore: map[*dsl.Node][2]int64{}, recent: map[lossKey][2]int64{}, in: map[*dsl.Node]int64{}}
-	p.fronts.Store(&WatermarkStatus{})
+	p.watermarkStatus.Store(&WatermarkStatus{})
 	p.Life.changed = w.Changed
 	p.Life.Set(status, "")
 	p.Watermark.Store(columnar.MinTime)
@@ -170,7 +170,7 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for n, m := range p.meters {
-		running.Go(func() { m.Run(ctx, func(cause error) { p.noteOutage(outageKey{node: n, meter: true}, cause) }) })
+		running.Go(func() { m.Run(ctx, func(cause error) { p.reportOutage(outageKey{node: n, meter: true}, cause) }) })
 	}
 	return func() {
 		cancel()
@@ -181,7 +181,7 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 // StandBy records that another worker has the shard, and with it the current positions.
 func (p *Progress) StandBy() {
 	p.Life.Set(StatusStandby, "")
-	p.fronts.Store(&WatermarkStatus{})
+	p.watermarkStatus.Store(&WatermarkStatus{})
 	for _, m := range p.meters {
 		m.Track(nil)
 	}

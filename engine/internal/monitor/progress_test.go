@@ -59,7 +59,7 @@ func TestStatusDuringAnOutage(t *testing.T) {
 		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 3},
 		{"b", nil, StatusRunning, "", 4},
 	} {
-		w.noteOutage(outageKey{node: sources[step.source]}, step.err)
+		w.reportOutage(outageKey{node: sources[step.source]}, step.err)
 		w.Life.Set(StatusRunning, "") // empty epochs keep succeeding
 		if s := w.Snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
 			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
@@ -78,7 +78,7 @@ func TestAChangefeedHasOneOutage(t *testing.T) {
 	for _, err := range []error{errors.New("down"), nil} {
 		logged.Reset()
 		for _, n := range g.Nodes {
-			if w.noteOutage(outageKey{node: n}, err); (w.Life.outageOf(n) != "") != (err != nil) {
+			if w.reportOutage(outageKey{node: n}, err); (w.Life.outageOf(n) != "") != (err != nil) {
 				t.Errorf("after %v, %s shows %q", err, n.Name, w.Life.outageOf(n))
 			}
 		}
@@ -110,7 +110,7 @@ func TestEachOutageIsLogged(t *testing.T) {
 		{outageKey{node: out}, nil, `"the sinks are available again" sink=out`},
 	} {
 		logged.Reset()
-		w.noteOutage(step.of, step.err)
+		w.reportOutage(step.of, step.err)
 		if _, got, _ := strings.Cut(strings.TrimSpace(logged.String()), "msg="); got != step.want {
 			t.Errorf("step %d: logged %q, want %q", i, got, step.want)
 		}

@@ -67,7 +67,7 @@ func (w *worker) all() map[int]*Progress {
 // Snapshot returns the current counters of all the worker's shards, except Epoch.
 func (w *worker) Snapshot() Stats { return w.sum().Stats }
 
-func (w *worker) sum() tally {
+func (w *worker) sum() shardStats {
 	shards := w.all()
 	sum := shards[0].measure() // first, since it has the final status
 	if w.Suspended != nil && sum.Status != StatusStandby {
@@ -86,7 +86,7 @@ func (w *worker) Snapshots() map[int]Stats {
 	for k, p := range w.all() {
 		part := p.measure()
 		if part.Status == StatusStandby {
-			part.dropLevels()
+			part.clearCurrentValues()
 		}
 		parts[k] = part.Stats
 	}

@@ -152,8 +152,8 @@ type Lag struct {
 }
 
 // measure returns the shard's current counters, except Epoch.
-func (p *Progress) measure() tally {
-	s := tally{metered: make([]bool, len(p.stats)), fronts: *p.fronts.Load()}
+func (p *Progress) measure() shardStats {
+	s := shardStats{metered: make([]bool, len(p.stats)), watermarkStatus: *p.watermarkStatus.Load()}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
 	s.Ended = p.Ended.Load()
 	s.RowsIn = p.RowsIn.Load()

@@ -60,9 +60,9 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 	return sum.Stats, func() []byte { return p.encode(sum) }
 }
 
-func (p *Progress) encode(s tally) []byte {
+func (p *Progress) encode(s shardStats) []byte {
 	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
-	r.Fronts = s.fronts
+	r.Fronts = s.watermarkStatus
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
@@ -81,9 +81,9 @@ func (p *Progress) encode(s tally) []byte {
 	return encoded
 }
 
-// tally reverses Report. Its edges have no Edge.
-func (r *report) tally() tally {
-	t := tally{fronts: r.Fronts, Stats: Stats{
+// toStats reverses Report. Its edges have no Edge.
+func (r *report) toStats() shardStats {
+	t := shardStats{watermarkStatus: r.Fronts, Stats: Stats{
 		Status: r.Status, RowsIn: r.RowsIn, Late: r.Late, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
 		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(),
 	}}

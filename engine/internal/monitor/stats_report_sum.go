@@ -31,7 +31,7 @@ func (r *Reports) Update(encoded [][]byte) []Stats {
 	for k, text := range encoded {
 		var now report
 		if json.Unmarshal(text, &now) == nil {
-			r.current[k], parts[k] = &now, now.tally().Stats
+			r.current[k], parts[k] = &now, now.toStats().Stats
 			r.former = slices.DeleteFunc(r.former, func(was *report) bool { return was.Run == now.Run })
 		}
 	}
@@ -42,7 +42,7 @@ func (r *Reports) Update(encoded [][]byte) []Stats {
 // Sum returns the counters of all shards, or false if it knows none. If own is not nil, the shards of that
 // worker count as they are now. Reports of a graph with other nodes are left out.
 func (r *Reports) Sum(own *Progress) (Stats, bool) {
-	var sum *tally
+	var sum *shardStats
 	ownRuns, ownShards := map[uint64]bool{}, map[int]bool{}
 	if own != nil {
 		sum = new(own.sum())
@@ -56,17 +56,17 @@ func (r *Reports) Sum(own *Progress) (Stats, bool) {
 		if one == nil || ownRuns[one.Run] {
 			continue
 		}
-		part := one.tally()
+		part := one.toStats()
 		if k >= len(r.current) || ownShards[k] {
 			part.Status = StatusStandby
-			part.dropLevels()
+			part.clearCurrentValues()
 			for i := range part.Nodes {
 				part.Nodes[i].Remote = Remote{}
 			}
 		}
 		if sum == nil {
 			sum = &part
-		} else if sum.fits(part) {
+		} else if sum.sameGraph(part) {
 			sum.add(part)
 		}
 	}
@@ -76,7 +76,7 @@ func (r *Reports) Sum(own *Progress) (Stats, bool) {
 	return sum.Stats, true
 }
 
-// fits reports whether o has the same nodes and edges.
-func (t *tally) fits(o tally) bool {
+// sameGraph reports whether o has the same nodes and edges.
+func (t *shardStats) sameGraph(o shardStats) bool {
 	return len(t.Edges) == len(o.Edges) && slices.EqualFunc(t.Nodes, o.Nodes, func(a, b NodeStats) bool { return a.Name == b.Name && a.Kind == b.Kind })
 }

@@ -7,21 +7,21 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// tally is the Stats of some shards of one graph, in a form that adds up.
+// shardStats is the Stats of some shards of one graph, in a form that adds up.
 //
 // Counters only grow, and count also after their shard has left. Levels, such as lag, watermarks and
 // the size of state, describe the present, so a shard on standby has none.
-type tally struct {
+type shardStats struct {
 	Stats
-	metered []bool // by node: its Lag counts, known or not
-	fronts  WatermarkStatus
+	metered         []bool // by node: its Lag counts, known or not
+	watermarkStatus WatermarkStatus
 }
 
 // add adds the shards of o, which it may modify.
-func (t *tally) add(o tally) {
-	for _, part := range []*tally{t, &o} {
+func (t *shardStats) add(o shardStats) {
+	for _, part := range []*shardStats{t, &o} {
 		if part.Status == StatusStandby {
-			part.dropLevels()
+			part.clearCurrentValues()
 		}
 	}
 	if Outranks(o.Status, t.Status) || o.Status == t.Status && o.StatusSince.After(t.StatusSince) {
@@ -35,7 +35,7 @@ func (t *tally) add(o tally) {
 	if o.LastCommit.After(t.LastCommit) {
 		t.LastCommit = o.LastCommit
 	}
-	t.fronts = t.fronts.with(o.fronts)
+	t.watermarkStatus = t.watermarkStatus.with(o.watermarkStatus)
 	t.Epoch = max(t.Epoch, o.Epoch)
 	t.CommitMedian = max(t.CommitMedian, o.CommitMedian)
 	t.Ended = t.Ended || o.Ended
@@ -67,10 +67,10 @@ func (t *tally) add(o tally) {
 }
 
 // total computes the sums over nodes, and the delays.
-func (t *tally) total() {
+func (t *shardStats) total() {
 	t.Delays = nil
 	if t.Status == StatusRunning {
-		t.Delays = t.fronts.delays(time.Now())
+		t.Delays = t.watermarkStatus.delays(time.Now())
 	}
 	t.RowsOut = 0
 	t.Errors = 0
@@ -88,11 +88,11 @@ func (t *tally) total() {
 	}
 }
 
-// dropLevels leaves the counters, and what connectors have reported: an intake also runs on a standby.
-func (t *tally) dropLevels() {
+// clearCurrentValues leaves the counters, and what connectors have reported: an intake also runs on a standby.
+func (t *shardStats) clearCurrentValues() {
 	t.Watermark = time.Time{}
 	t.HasTime = false
-	t.fronts, t.Delays = WatermarkStatus{}, nil
+	t.watermarkStatus, t.Delays = WatermarkStatus{}, nil
 	t.CommitMedian = 0
 	t.Lag = Lag{}
 	clear(t.metered)

@@ -149,14 +149,14 @@ func (l *Lifecycle) report(s *Stats) {
 	s.EpochDurations, s.CommitDurations = l.epochs.snapshot(), l.commits.snapshot()
 }
 
-// noteOutage shows that a source or sink is unavailable, or with nil that it is not. It retries in
+// reportOutage shows that a source or sink is unavailable, or with nil that it is not. It retries in
 // silence and an idle pipeline commits nothing, so no epoch fails that would show it.
-func (p *Progress) noteOutage(of outageKey, err error) {
+func (p *Progress) reportOutage(of outageKey, err error) {
 	kind, cause := of.node.Kind.String(), ""
 	if err != nil {
 		cause = p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, of.node.Name, err))
 	}
-	members, names := p.readWith(of.node)
+	members, names := p.changefeedMembers(of.node)
 	// An end is a warning too: whoever saw the beginning must see it.
 	switch changed, anyOfKind := p.Life.setOutage(of, cause, members...); {
 	case !changed:
@@ -169,8 +169,8 @@ func (p *Progress) noteOutage(of outageKey, err error) {
 	}
 }
 
-// readWith returns the members of a node's changefeed and their names, or else only its own name.
-func (p *Progress) readWith(n *dsl.Node) ([]*dsl.Node, string) {
+// changefeedMembers returns the members of a node's changefeed and their names, or else only its own name.
+func (p *Progress) changefeedMembers(n *dsl.Node) ([]*dsl.Node, string) {
 	if n.Source == nil || n.Source.Changefeed == nil {
 		return nil, n.Name
 	}

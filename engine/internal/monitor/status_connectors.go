@@ -37,7 +37,7 @@ type health struct {
 
 func (h health) Outage(err error) {
 	h.reported.Store(true)
-	h.progress.noteOutage(outageKey{node: h.node}, err)
+	h.progress.reportOutage(outageKey{node: h.node}, err)
 }
 
 // Lose implements connectors.Losses.

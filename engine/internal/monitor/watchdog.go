@@ -52,7 +52,7 @@ func (p *Progress) Watch(ctx context.Context, activity func() Activity) *Watchdo
 	d := &Watchdog{Watch: gocall.NewWatch(ctx), progress: p, activity: activity, moved: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.timer = time.AfterFunc(watchEvery, d.look)
+	d.timer = time.AfterFunc(watchEvery, d.check)
 	p.watchdogs.add(d)
 	return d
 }
@@ -68,7 +68,7 @@ func (d *Watchdog) Stop() {
 	d.endReport()
 }
 
-func (d *Watchdog) look() {
+func (d *Watchdog) check() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timer == nil {
@@ -76,7 +76,7 @@ func (d *Watchdog) look() {
 	}
 	d.timer.Reset(watchEvery)
 	switch {
-	case !d.standsStill():
+	case !d.inSameCall():
 	case d.reported:
 		d.progress.Context(d.last.Node).Counter(stuckCounter).Add(int64(watchEvery / time.Second))
 	case time.Since(d.examined) >= StuckAfter:
@@ -85,8 +85,8 @@ func (d *Watchdog) look() {
 	}
 }
 
-// standsStill reports whether the goroutine is in the same call of a node as at the last look.
-func (d *Watchdog) standsStill() bool {
+// inSameCall reports whether the goroutine is in the same call of a node as at the last look.
+func (d *Watchdog) inSameCall() bool {
 	now, calls := d.activity(), d.Calls()
 	if now.Node != nil && now == d.last && calls == d.calls {
 		return true
@@ -133,7 +133,7 @@ func (w *worker) Stuck(limit func(*dsl.Node) time.Duration) error {
 func (d *Watchdog) exceeds(limit func(*dsl.Node) time.Duration) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.timer == nil || !d.standsStill() || time.Since(d.moved) < limit(d.last.Node) {
+	if d.timer == nil || !d.inSameCall() || time.Since(d.moved) < limit(d.last.Node) {
 		return nil
 	}
 	if n, stack := d.last.Node, d.Stack(); stack != "" {

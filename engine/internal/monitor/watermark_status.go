@@ -63,7 +63,7 @@ func (f WatermarkStatus) with(o WatermarkStatus) WatermarkStatus {
 
 // SetWatermarkStatus publishes the fronts at a barrier, and dates their needs.
 func (p *Progress) SetWatermarkStatus(f WatermarkStatus) {
-	was := p.fronts.Load()
+	was := p.watermarkStatus.Load()
 	f.Transactions = p.openTransactions()
 	for i := range f.Needs {
 		n := &f.Needs[i]
@@ -75,17 +75,17 @@ func (p *Progress) SetWatermarkStatus(f WatermarkStatus) {
 		}
 	}
 	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) || !maps.Equal(f.Transactions, was.Transactions) || !maps.Equal(f.Clocks, was.Clocks) {
-		p.fronts.Store(&f)
+		p.watermarkStatus.Store(&f)
 		p.FrontChanges.Add(1)
 	}
 }
 
 // HasOtherCauses reports whether some fronts differ from the published ones in more than time would tell.
 func (p *Progress) HasOtherCauses(f WatermarkStatus) bool {
-	if !maps.Equal(p.openTransactions(), p.fronts.Load().Transactions) || len(f.Clocks) != len(p.fronts.Load().Clocks) {
+	if !maps.Equal(p.openTransactions(), p.watermarkStatus.Load().Transactions) || len(f.Clocks) != len(p.watermarkStatus.Load().Clocks) {
 		return true
 	}
-	return !maps.EqualFunc(f.Sources, p.fronts.Load().Sources, func(a, b eventtime.SourceStatus) bool {
+	return !maps.EqualFunc(f.Sources, p.watermarkStatus.Load().Sources, func(a, b eventtime.SourceStatus) bool {
 		return a.Slowest.Writer == b.Slowest.Writer && a.Slowest.Behind.IsZero() == b.Slowest.Behind.IsZero()
 	})
 }

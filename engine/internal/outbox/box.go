@@ -35,15 +35,15 @@ type box struct {
 	hasCode    bool // the sink is a program's
 	paced      bool // see pace
 	partitions []*partition
-	resumed    time.Time // when it took over a delivery that a rejected row may have stopped, or zero; see extend.go
+	resumedAt  time.Time // when it took over a delivery that a rejected row may have stopped, or zero; see extend.go
 
 	// The coordinator owns these.
-	record   committed.Outbox // as committed
-	room     int64            // bytes until the backlog is at its limit
-	warned   bool             // of that
-	whole    bool             // the open epoch is
-	divided  bool             // it has overflowed since the last whole epoch
-	caughtUp bool             // see Set.SetCaughtUp
+	record     committed.Outbox // as committed
+	room       int64            // bytes until the backlog is at its limit
+	warned     bool             // of that
+	whole      bool             // the open epoch is
+	overflowed bool             // it has overflowed since the last whole epoch
+	caughtUp   bool             // see Set.SetCaughtUp
 
 	mu      sync.Mutex
 	outages map[*partition]error
@@ -57,7 +57,7 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 	b.hasCode = slices.Contains(s.Plan.Code(), n)
 	b.paced = plan.PacesDeliveries(n)
 	if p.Extendable && b.strict() && slices.ContainsFunc(record.Partitions, func(at committed.OutboxProgress) bool { return at.Done < at.To }) {
-		b.resumed = time.Now()
+		b.resumedAt = time.Now()
 	}
 	var err error
 	if len(p.Extra) > 0 {

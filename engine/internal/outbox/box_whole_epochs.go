@@ -67,11 +67,11 @@ func (b *box) partialBytes() (bytes int64) {
 func (b *box) endEpoch() {
 	if b.limits.whole && !b.whole && b.overflows() {
 		b.set.Count(b.node, partialCounter)
-		if !b.divided {
+		if !b.overflowed {
 			b.set.Logger.Warn("the results of a snapshot or a transaction exceed a sink's max_backlog, so its readers see them in parts; raise max_backlog to avoid that",
 				"sink", b.node.Name, "bytes", b.partialBytes())
 		}
-		b.divided = true
+		b.overflowed = true
 	}
-	b.divided, b.whole = b.divided && !b.whole, false
+	b.overflowed, b.whole = b.overflowed && !b.whole, false
 }

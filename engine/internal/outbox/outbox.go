@@ -188,7 +188,7 @@ func (s *Set) any(is func(*box) bool) bool { return slices.ContainsFunc(s.boxes,
 func (s *Set) Complete(reject func(sink *dsl.Node, rows *columnar.Batch, causes []error) error) error {
 	for _, b := range s.boxes {
 		for _, p := range b.partitions {
-			for _, r := range p.takeRejected() {
+			for _, r := range p.completeInEpoch() {
 				if err := reject(b.node, r.rows, r.causes); err != nil {
 					return err
 				}

@@ -86,7 +86,7 @@ func (p *partition) run(ctx context.Context) error {
 			err = p.retry(ctx, func() error { return p.findBoundary(ctx, at) })
 		default:
 			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the boundary
-			err = p.idle(ctx, now, trimAt, p.verifyAt, p.limits().nextLook(at, now))
+			err = p.idle(ctx, now, trimAt, p.verifyAt, p.limits().nextAgeCheck(at, now))
 		}
 		if err != nil {
 			return err
@@ -205,11 +205,11 @@ func (p *partition) due(hurry bool) bool {
 	if p.postponed() {
 		return p.box.extends()
 	}
-	return p.limits().advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed, target: p.target}, time.Now(), hurry) != p.at
+	return p.limits().advance(p.at, partitionEvents{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed, target: p.target}, time.Now(), hurry) != p.at
 }
 
-// takeRejected adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
-func (p *partition) takeRejected() []rejectedRows {
+// completeInEpoch adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
+func (p *partition) completeInEpoch() []rejectedRows {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.done == nil || p.completing || p.postponed() {
@@ -221,7 +221,7 @@ func (p *partition) takeRejected() []rejectedRows {
 
 // next returns the record of the open epoch, whose rows w has flushed.
 func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgress {
-	n := news{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
+	n := partitionEvents{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n.boundary = p.boundary

@@ -25,11 +25,11 @@ const catchUpLimit = time.Minute
 func (s *Set) SetCaughtUp(has func(sink *dsl.Node) bool) {
 	for _, b := range s.boxes {
 		switch {
-		case b.resumed.IsZero() || b.caughtUp:
+		case b.resumedAt.IsZero() || b.caughtUp:
 		case b.limits.whole:
 			b.caughtUp = b.whole && has(b.node)
 		default:
-			b.caughtUp = has(b.node) || time.Since(b.resumed) >= catchUpLimit
+			b.caughtUp = has(b.node) || time.Since(b.resumedAt) >= catchUpLimit
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (b *box) extends() bool { return b.caughtUp || b.full() }
 // postpone reports whether the failure of a delivery waits for step 2. The partition's goroutine calls it.
 func (p *partition) postpone(rejected []rejectedRows) bool {
 	b := p.box
-	if len(rejected) == 0 || b.resumed.IsZero() || p.postponedOnce {
+	if len(rejected) == 0 || b.resumedAt.IsZero() || p.postponedOnce {
 		return false
 	}
 	p.postponedOnce = true

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 )
 
-// news is what has happened to a partition since its last commit.
-type news struct {
+// partitionEvents is what has happened to a partition since its last commit.
+type partitionEvents struct {
 	written   committed.Tally // by the open epoch
 	end       int64           // where that epoch ends, if it has written
 	partial   bool            // that epoch is not whole
@@ -54,8 +54,8 @@ func (l limits) oldEnough(at committed.OutboxProgress, now time.Time) bool {
 	return !now.Before(l.dueAt(at)) || at.SinceMs > now.UnixMilli()
 }
 
-// nextLook returns when to ask oldEnough again: each second while rows wait, in case the clock is set.
-func (l limits) nextLook(at committed.OutboxProgress, now time.Time) time.Time {
+// nextAgeCheck returns when to ask oldEnough again: each second while rows wait, in case the clock is set.
+func (l limits) nextAgeCheck(at committed.OutboxProgress, now time.Time) time.Time {
 	return now.Add(min(l.dueAt(at).Sub(now), time.Second))
 }
 
@@ -63,7 +63,7 @@ func (l limits) nextLook(at committed.OutboxProgress, now time.Time) time.Time {
 //
 // The epoch that writes rows may also open their delivery: both commit or neither does. Only rows
 // that exceed a limit must first be read, to find where to divide them.
-func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurry bool) committed.OutboxProgress {
+func (l limits) advance(at committed.OutboxProgress, n partitionEvents, now time.Time, hurry bool) committed.OutboxProgress {
 	at.Target = cmp.Or(n.target, at.Target)
 	at.KeptMs = min(at.KeptMs, now.UnixMilli()) // the clock may have gone back
 	if n.written.Rows > 0 {

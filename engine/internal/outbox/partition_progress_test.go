@@ -16,34 +16,34 @@ func TestAdvance(t *testing.T) {
 	open := progress{Done: 4, To: 6, End: 9, Open: rows(2), Waiting: rows(7), SinceMs: 4500, Kept: 4}
 	for name, c := range map[string]struct {
 		at    progress
-		news  news
+		news  partitionEvents
 		hurry bool
 		want  progress
 	}{
-		"markers and aborted rows open nothing": {news: news{end: 9}, hurry: true},
-		"a few rows wait":                       {news: news{written: rows(2), end: 3}, want: progress{End: 3, Waiting: rows(2), SinceMs: now}},
+		"markers and aborted rows open nothing": {news: partitionEvents{end: 9}, hurry: true},
+		"a few rows wait":                       {news: partitionEvents{written: rows(2), end: 3}, want: progress{End: 3, Waiting: rows(2), SinceMs: now}},
 		"more rows keep the age of the first": {
-			at: progress{End: 3, Waiting: rows(2), SinceMs: 4001}, news: news{written: rows(1), end: 8}, want: progress{End: 8, Waiting: rows(3), SinceMs: 4001},
+			at: progress{End: 3, Waiting: rows(2), SinceMs: 4001}, news: partitionEvents{written: rows(1), end: 8}, want: progress{End: 8, Waiting: rows(3), SinceMs: 4001},
 		},
 		"old rows open a delivery":                 {at: progress{End: 3, Waiting: rows(2), SinceMs: 4000}, want: progress{To: 3, End: 3, Open: rows(2)}},
 		"and rows from before the clock went back": {at: progress{End: 3, Waiting: rows(2), SinceMs: now + 1}, want: progress{To: 3, End: 3, Open: rows(2)}},
 		"no trim waits for that clock":             {at: progress{KeptMs: 100 * now}, want: progress{KeptMs: now}},
-		"so does a hurry":                          {news: news{written: rows(2), end: 3}, hurry: true, want: progress{To: 3, End: 3, Open: rows(2)}},
-		"and the limit on rows":                    {news: news{written: rows(5), end: 3}, want: progress{To: 3, End: 3, Open: rows(5)}},
-		"and the limit on bytes":                   {news: news{written: committed.Tally{Rows: 1, Bytes: 80}, end: 2}, want: progress{To: 2, End: 2, Open: committed.Tally{Rows: 1, Bytes: 80}}},
-		"too many wait for a cut":                  {news: news{written: rows(6), end: 3}, hurry: true, want: progress{End: 3, Waiting: rows(6), SinceMs: now}},
-		"one delivery at a time":                   {at: open, news: news{boundary: &boundary{6, 7, rows(4), 4700}}, hurry: true, want: open},
-		"an outdated cut is no cut":                {at: open, news: news{delivered: true, boundary: &boundary{4, 6, rows(2), 4500}}, want: progress{Done: 6, To: 6, End: 9, Waiting: rows(7), SinceMs: 4500, Kept: 4}},
+		"so does a hurry":                          {news: partitionEvents{written: rows(2), end: 3}, hurry: true, want: progress{To: 3, End: 3, Open: rows(2)}},
+		"and the limit on rows":                    {news: partitionEvents{written: rows(5), end: 3}, want: progress{To: 3, End: 3, Open: rows(5)}},
+		"and the limit on bytes":                   {news: partitionEvents{written: committed.Tally{Rows: 1, Bytes: 80}, end: 2}, want: progress{To: 2, End: 2, Open: committed.Tally{Rows: 1, Bytes: 80}}},
+		"too many wait for a cut":                  {news: partitionEvents{written: rows(6), end: 3}, hurry: true, want: progress{End: 3, Waiting: rows(6), SinceMs: now}},
+		"one delivery at a time":                   {at: open, news: partitionEvents{boundary: &boundary{6, 7, rows(4), 4700}}, hurry: true, want: open},
+		"an outdated cut is no cut":                {at: open, news: partitionEvents{delivered: true, boundary: &boundary{4, 6, rows(2), 4500}}, want: progress{Done: 6, To: 6, End: 9, Waiting: rows(7), SinceMs: 4500, Kept: 4}},
 		"a completion opens the next, and the rest is younger": {
-			at: open, news: news{delivered: true, boundary: &boundary{6, 7, rows(4), 4700}},
+			at: open, news: partitionEvents{delivered: true, boundary: &boundary{6, 7, rows(4), 4700}},
 			want: progress{Done: 6, To: 7, End: 9, Open: rows(4), Waiting: rows(3), SinceMs: 4700, Kept: 4},
 		},
 		"the next trim ends at the completion": {
-			at: progress{Done: 4, To: 6, End: 6, Open: rows(2), Kept: 2, KeptMs: 1}, news: news{trimmed: 2},
+			at: progress{Done: 4, To: 6, End: 6, Open: rows(2), Kept: 2, KeptMs: 1}, news: partitionEvents{trimmed: 2},
 			want: progress{Done: 4, To: 6, End: 6, Open: rows(2), Kept: 4, KeptMs: now},
 		},
 		"a cut has rows that no epoch has counted": {
-			at: progress{End: 9, Waiting: rows(1)}, news: news{boundary: &boundary{0, 7, rows(4), 4700}}, want: progress{To: 7, End: 9, Open: rows(4), SinceMs: 4700},
+			at: progress{End: 9, Waiting: rows(1)}, news: partitionEvents{boundary: &boundary{0, 7, rows(4), 4700}}, want: progress{To: 7, End: 9, Open: rows(4), SinceMs: 4700},
 		},
 	} {
 		l := limits{OutboxPlan: &connectors.OutboxPlan{MaxRows: 5, MaxBytes: 80, Every: time.Second}}

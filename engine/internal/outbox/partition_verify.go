@@ -104,7 +104,7 @@ func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowEr
 			p.verifyAt = time.Time{}
 		}
 	case err == nil:
-		err = p.noteCopies(ctx)
+		err = p.recordTablePositions(ctx)
 	case !transient(err) && ctx.Err() == nil: // a verdict may explain it
 		if _, verdict := p.verify(ctx, at); isBroken(verdict) {
 			return verdict
@@ -116,9 +116,9 @@ func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowEr
 	return err
 }
 
-// noteCopies has the positions of a sink of many tables commit with each completion, since the outbox's offset does not
+// recordTablePositions has the positions of a sink of many tables commit with each completion, since the outbox's offset does not
 // tell how far one table should be. Such a sink answers from memory.
-func (p *partition) noteCopies(ctx context.Context) error {
+func (p *partition) recordTablePositions(ctx context.Context) error {
 	if _, ok := connectors.Service[*dbcopy.Link](p.box.env); !ok {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Reco
 		return nil
 	}
 	if last := r.last.Load(); last != nil && last.From <= from && from < last.Next {
-		if more, err := each(last, from, to, do); !more {
+		if more, err := scanFetched(last, from, to, do); !more {
 			return err
 		}
 		from = last.Next
@@ -80,7 +80,7 @@ func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Reco
 		if err != nil {
 			return err
 		}
-		if more, err := each(got, from, to, do); !more {
+		if more, err := scanFetched(got, from, to, do); !more {
 			r.last.Store(got)
 			return err
 		}
@@ -88,8 +88,8 @@ func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Reco
 	}
 }
 
-// each is scan within one piece. It reports whether the scan continues with the next.
-func each(got *client.Fetched, from, to int64, do func(*client.Records) bool) (more bool, err error) {
+// scanFetched is scan within one piece. It reports whether the scan continues with the next.
+func scanFetched(got *client.Fetched, from, to int64, do func(*client.Records) bool) (more bool, err error) {
 	var records client.Records
 	defer records.Release()
 	for records.Reset(got); records.Next(); {

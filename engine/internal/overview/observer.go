@@ -29,7 +29,7 @@ type Observer struct {
 	name string
 	own  *monitor.Progress // nil outside the pipeline's workers
 
-	turn           wait.Lock // a lock on the fields below, held across requests
+	lock           wait.Lock // a lock on the fields below, held across requests
 	splits, shards tail
 	last           lastRecord
 	records        []committed.Record // of the shards, as of the present read
@@ -40,7 +40,7 @@ type Observer struct {
 // New returns an observer of a pipeline. own is the progress of this process if it is one of the workers.
 func New(name string, own *monitor.Progress) *Observer {
 	return &Observer{
-		name: name, own: own, turn: wait.NewLock(), status: statuslog.NewTopic(name),
+		name: name, own: own, lock: wait.NewLock(), status: statuslog.NewTopic(name),
 		splits: tail{keys: []string{committed.EpochKey, committed.DeltaKey, committed.LayoutKey}},
 		shards: tail{keys: []string{committed.EpochKey, committed.StatsKey}, window: shardsWindow},
 		last:   lastRecord{tail: tail{keys: []string{committed.EpochKey, committed.DeltaKey}, window: recordWindow}},
@@ -49,10 +49,10 @@ func New(name string, own *monitor.Progress) *Observer {
 
 // Overview describes the pipeline as it is now.
 func (o *Observer) Overview(ctx context.Context, c *client.Client) (Overview, error) {
-	if !o.turn.Acquire(ctx) {
+	if !o.lock.Acquire(ctx) {
 		return Overview{}, ctx.Err()
 	}
-	defer o.turn.Release()
+	defer o.lock.Release()
 	all, err := o.read(ctx, c)
 	if err == nil && all.Status == monitor.StatusLost { // or a worker has joined and reported since the group was read
 		return o.read(ctx, c)

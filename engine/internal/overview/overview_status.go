@@ -44,7 +44,7 @@ func (f *facts) addReports(o *Overview) {
 	if len(f.workers) > 0 {
 		f.addWorkers(o)
 	} else {
-		o.Status, o.Since = f.end(leader, reported, o.LastCommit)
+		o.Status, o.Since = f.statusWithoutWorkers(leader, reported, o.LastCommit)
 	}
 	if o.LastError.Refused || o.Status == monitor.StatusFailed {
 		o.LastError.Text = b.Failure.WithAdvice()
@@ -116,8 +116,8 @@ func (f *facts) statusOf(r statuslog.Report) monitor.Status {
 	return cmp.Or(r.Status, monitor.StatusRunning)
 }
 
-// end returns the status of a pipeline without workers, and since when it has that.
-func (f *facts) end(leader statuslog.Report, reported bool, lastCommit time.Time) (monitor.Status, time.Time) {
+// statusWithoutWorkers returns the status of a pipeline without workers, and since when it has that.
+func (f *facts) statusWithoutWorkers(leader statuslog.Report, reported bool, lastCommit time.Time) (monitor.Status, time.Time) {
 	b := f.board
 	waited := leader.Status == monitor.StatusPaused || leader.Status == monitor.StatusStarting
 	switch {

@@ -20,14 +20,14 @@ func (p *Plan) EmitsVersions(f *Fragment) bool {
 		return false
 	}
 	tables := slices.DeleteFunc(slices.Clone(f.Sinks), func(n *dsl.Node) bool { return n.Schema == dsl.ErrorSchema })
-	return len(tables) > 0 && len(f.Keyed) == 0 && !p.Temporary && !slices.ContainsFunc(tables, func(n *dsl.Node) bool { return !p.takesVersions(n) })
+	return len(tables) > 0 && len(f.Keyed) == 0 && !p.Temporary && !slices.ContainsFunc(tables, func(n *dsl.Node) bool { return !p.acceptsVersions(n) })
 }
 
 func dropsRows(n *dsl.Node) bool {
 	return n.Table != nil && !slices.Contains([]string{"map", "set", "drop", "rename"}, n.Verb)
 }
 
-func (p *Plan) takesVersions(sink *dsl.Node) bool {
+func (p *Plan) acceptsVersions(sink *dsl.Node) bool {
 	if sink.Table == nil || !p.CarriesWatermark(sink) || len(p.FragmentsOf(sink)) > 1 {
 		return false
 	}

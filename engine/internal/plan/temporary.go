@@ -12,7 +12,7 @@ import (
 // stream that reaches a sink waits for the end of input.
 func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 	var silent, final []*dsl.Node
-	for _, n := range New(g).mayWait(endsEarly) {
+	for _, n := range New(g).canEmitAtEnd(endsEarly) {
 		switch {
 		case n.Op.Final != nil && onlyInserts(n, silent) && (!n.Op.Positions || hasOwnPositions(n)):
 			silent, final = append(silent, n), append(final, n)
@@ -38,8 +38,8 @@ func scanPosition(g *dsl.Graph, n *dsl.Node, earlier []*dsl.Node) int {
 	return at
 }
 
-// mayWait returns the keyed operators whose results are not needed before the end of input, in topological order.
-func (p *Plan) mayWait(endsEarly bool) (nodes []*dsl.Node) {
+// canEmitAtEnd returns the keyed operators whose results are not needed before the end of input, in topological order.
+func (p *Plan) canEmitAtEnd(endsEarly bool) (nodes []*dsl.Node) {
 	if !p.Graph.Bounded() {
 		return nil
 	}

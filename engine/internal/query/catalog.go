@@ -57,15 +57,15 @@ type table struct {
 
 // catalog knows what each name in a pipeline file stands for.
 type catalog struct {
-	graph    *dsl.Graph
-	held     map[plan.Port]route // ports whose rows a downstream operator stores
-	list     []Table
-	tables   map[string]*table
-	refusals map[string]*TableError
+	graph      *dsl.Graph
+	held       map[plan.Port]route // ports whose rows a downstream operator stores
+	list       []Table
+	tables     map[string]*table
+	unreadable map[string]*TableError
 }
 
 func newCatalog(g *dsl.Graph) *catalog {
-	c := &catalog{graph: g, held: map[plan.Port]route{}, tables: map[string]*table{}, refusals: map[string]*TableError{}}
+	c := &catalog{graph: g, held: map[plan.Port]route{}, tables: map[string]*table{}, unreadable: map[string]*TableError{}}
 	for _, n := range g.Nodes {
 		c.addHeld(n)
 	}
@@ -76,12 +76,12 @@ func newCatalog(g *dsl.Graph) *catalog {
 			continue
 		}
 		if r, why := c.routeOf(name, edges[name]); why != "" {
-			c.refusals[name] = errorf(ErrNotReadable, name, "%s cannot be read by key: %s", name, why)
+			c.unreadable[name] = errorf(ErrNotReadable, name, "%s cannot be read by key: %s", name, why)
 		} else {
 			c.add(name, edges[name][0], r, unused)
 		}
 	}
-	for name, refusal := range c.refusals {
+	for name, refusal := range c.unreadable {
 		if refusal.Suggestions = c.readableDownstream(edges[name][0].From); refusal.Suggestions == nil {
 			refusal.Suggestions = c.readableUpstream(edges[name])
 		}
@@ -305,7 +305,7 @@ func (c *catalog) find(name string) (*table, error) {
 		all = append(all, t.Name)
 	}
 	e := errorf(ErrUnknownTable, name, "pipeline %s has no table %q", c.graph.Name, name)
-	if refusal := c.refusals[name]; refusal != nil {
+	if refusal := c.unreadable[name]; refusal != nil {
 		*e = *refusal
 		if len(e.Suggestions) > 0 {
 			e.Message += "; read " + strings.Join(e.Suggestions, " or ")

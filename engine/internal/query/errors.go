@@ -45,8 +45,8 @@ func errorf(kind error, table, format string, args ...any) *TableError {
 	return &TableError{Kind: kind, Table: table, Message: fmt.Sprintf(format, args...)}
 }
 
-// elsewhere names the worker to ask instead.
-func elsewhere(table string, status monitor.Status, owner *Owner) *TableError {
+// errOtherWorker names the worker to ask instead.
+func errOtherWorker(table string, status monitor.Status, owner *Owner) *TableError {
 	var why string
 	switch {
 	case owner.Worker == "":

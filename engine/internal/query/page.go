@@ -44,8 +44,8 @@ func (p *page) full() bool {
 	return len(p.rows) >= p.limit || p.bytes >= pageBytes || p.keys >= pageKeys
 }
 
-// reading is one visit to a task: it takes rows from the operator's state through a table's steps to a page.
-type reading struct {
+// taskRead is one visit to a task: it takes rows from the operator's state through a table's steps to a page.
+type taskRead struct {
 	*page
 	table  *table
 	hide   func(string) string
@@ -59,7 +59,7 @@ type reading struct {
 }
 
 // open prepares the reading. The caller must close it, also after an error.
-func (r *reading) open(op operators.Operator) error {
+func (r *taskRead) open(op operators.Operator) error {
 	t := r.table
 	switch t.input {
 	case ownRows:
@@ -100,7 +100,7 @@ func (r *reading) open(op operators.Operator) error {
 	return err
 }
 
-func (r *reading) close() error {
+func (r *taskRead) close() error {
 	var errs []error
 	for _, step := range r.steps {
 		errs = append(errs, step.Close())
@@ -109,7 +109,7 @@ func (r *reading) close() error {
 }
 
 // key adds the rows of one key.
-func (r *reading) key(partition int32, key []byte) error {
+func (r *taskRead) key(partition int32, key []byte) error {
 	r.keys++
 	r.keyRows = 0
 	r.keyBytes = 0
@@ -123,7 +123,7 @@ func (r *reading) key(partition int32, key []byte) error {
 
 // scan adds keys until the page is full, the partition end is reached or the deadline has passed.
 // It always makes progress.
-func (r *reading) scan(end int32, deadline time.Time) error {
+func (r *taskRead) scan(end int32, deadline time.Time) error {
 	for r.at.partition < end {
 		partition := r.at.partition
 		want := min(listedKeys, r.limit)
@@ -153,7 +153,7 @@ func (r *reading) scan(end int32, deadline time.Time) error {
 }
 
 // add renders rows. It skips those that JSON cannot express, as a sink would.
-func (r *reading) add(b *columnar.Batch) error {
+func (r *taskRead) add(b *columnar.Batch) error {
 	shown := &columnar.Batch{Schema: r.schema, Rows: b.Rows, Sel: b.Sel}
 	for _, c := range r.table.shown {
 		col := b.Cols[c]
@@ -178,7 +178,7 @@ func (r *reading) add(b *columnar.Batch) error {
 
 // hidden returns text that a step has computed, without the values of environment variables. A
 // reader's right covers the changelog, which does not hold them.
-func (r *reading) hidden(text *array.String, t columnar.Type) arrow.Array {
+func (r *taskRead) hidden(text *array.String, t columnar.Type) arrow.Array {
 	col := columnar.NewBuffer(t, text.Len())
 	for i := range text.Len() {
 		if text.IsNull(i) {

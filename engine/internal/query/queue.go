@@ -44,7 +44,7 @@ func (q *Queue) SetIdle(idle bool) { q.idle.Store(idle) }
 func (q *Queue) Answer(op operators.Operator, budget time.Duration) (more bool) {
 	for _, list := range [...]*[]*request{&q.gets, &q.scans} {
 		deadline := time.Now().Add(budget / 2)
-		for r, s := q.take(list); r != nil; r, s = q.take(list) {
+		for r, s := q.pop(list); r != nil; r, s = q.pop(list) {
 			r.err = errClosed
 			if !s.lost() {
 				r.epoch, r.err = s.epoch(), r.run(op, deadline)
@@ -60,7 +60,7 @@ func (q *Queue) Answer(op operators.Operator, budget time.Duration) (more bool) 
 	return len(q.gets)+len(q.scans) > 0
 }
 
-func (q *Queue) take(list *[]*request) (*request, *session) {
+func (q *Queue) pop(list *[]*request) (*request, *session) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(*list) == 0 {

@@ -47,7 +47,7 @@ func (s *Service) Metrics(ctx context.Context, names []string, limit int) ([]byt
 // scanOwn visits the rows of the state partitions that no other worker has.
 func (s *Service) scanOwn(ctx context.Context, t *table, g *gauges, visit func(row []byte) error) error {
 	for at := (position{}); at.partition < s.partitions(); {
-		rows, err := s.admit(ctx, t, at.partition, s.scans, func(stage Stage) (Rows, error) {
+		rows, err := s.readAtOwner(ctx, t, at.partition, s.scans, func(stage Stage) (Rows, error) {
 			return s.scan(ctx, t, stage, page{limit: MaxPageRows, at: at, gauges: g})
 		})
 		if e, ok := errors.AsType[*TableError](err); ok && (e.Status == monitor.StatusStandby || e.Owner != nil && e.Owner.Worker != "") {

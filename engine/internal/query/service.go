@@ -128,9 +128,9 @@ func (s *Service) Get(ctx context.Context, name string, values []KeyValue) (Rows
 	if err != nil {
 		return Rows{}, err
 	}
-	return s.admit(ctx, t, partition, s.gets, func(stage Stage) (Rows, error) {
+	return s.readAtOwner(ctx, t, partition, s.gets, func(stage Stage) (Rows, error) {
 		p := &page{}
-		epoch, err := stage.Queues[stage.Owner[partition]].do(ctx, false, s.visit(t, p, func(r *reading, _ time.Time) error { return r.key(partition, key) }))
+		epoch, err := stage.Queues[stage.Owner[partition]].do(ctx, false, s.taskFunc(t, p, func(r *taskRead, _ time.Time) error { return r.key(partition, key) }))
 		if err != nil {
 			return Rows{}, err
 		}
@@ -151,7 +151,7 @@ func (s *Service) Scan(ctx context.Context, name, cursor string, limit int) (Row
 	if limit <= 0 {
 		limit = DefaultPageRows
 	}
-	return s.admit(ctx, t, at.partition, s.scans, func(stage Stage) (Rows, error) {
+	return s.readAtOwner(ctx, t, at.partition, s.scans, func(stage Stage) (Rows, error) {
 		return s.scan(ctx, t, stage, page{limit: min(limit, MaxPageRows), at: at})
 	})
 }
@@ -172,7 +172,7 @@ func (s *Service) scan(ctx context.Context, t *table, stage Stage, p page) (Rows
 		if !first && !q.idle.Load() {
 			break
 		}
-		seen, err := q.do(ctx, true, s.visit(t, &longer, func(r *reading, deadline time.Time) error { return r.scan(end, deadline) }))
+		seen, err := q.do(ctx, true, s.taskFunc(t, &longer, func(r *taskRead, deadline time.Time) error { return r.scan(end, deadline) }))
 		if err != nil {
 			return Rows{}, err
 		}
@@ -194,8 +194,8 @@ func (p *page) answer(epoch uint64) Rows {
 	return Rows{Rows: append([]json.RawMessage{}, p.rows...), Epoch: epoch, Truncated: p.truncated}
 }
 
-// admit takes a place in a semaphore, and calls read with the stage that has a partition until its tasks have answered.
-func (s *Service) admit(ctx context.Context, t *table, partition int32, places chan struct{}, read func(Stage) (Rows, error)) (Rows, error) {
+// readAtOwner takes a place in a semaphore, and calls read with the stage that has a partition until its tasks have answered.
+func (s *Service) readAtOwner(ctx context.Context, t *table, partition int32, places chan struct{}, read func(Stage) (Rows, error)) (Rows, error) {
 	select {
 	case places <- struct{}{}:
 		defer func() { <-places }()
@@ -240,7 +240,7 @@ func (s *Service) whyNotHere(t *table, partition int32, lost bool) error {
 	}
 	if s.Locate != nil && !monitor.Final(status) {
 		if owner := s.Locate(partition); owner != nil {
-			return elsewhere(t.Name, status, owner)
+			return errOtherWorker(t.Name, status, owner)
 		}
 	}
 	if status != monitor.StatusRunning {
@@ -249,8 +249,8 @@ func (s *Service) whyNotHere(t *table, partition int32, lost bool) error {
 	return nil
 }
 
-// visit returns the work of a task that reads into p. Its failures are the caller's, not the pipeline's.
-func (s *Service) visit(t *table, p *page, read func(r *reading, deadline time.Time) error) func(operators.Operator, time.Time) error {
+// taskFunc returns the work of a task that reads into p. Its failures are the caller's, not the pipeline's.
+func (s *Service) taskFunc(t *table, p *page, read func(r *taskRead, deadline time.Time) error) func(operators.Operator, time.Time) error {
 	return func(op operators.Operator, deadline time.Time) (err error) {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -260,7 +260,7 @@ func (s *Service) visit(t *table, p *page, read func(r *reading, deadline time.T
 				err = errors.New(s.graph.Hide(fmt.Sprintf("read %s: %v", t.Name, err)))
 			}
 		}()
-		r := &reading{page: p, table: t, hide: s.graph.Hide}
+		r := &taskRead{page: p, table: t, hide: s.graph.Hide}
 		if err = r.open(op); err == nil {
 			err = read(r, deadline)
 		}

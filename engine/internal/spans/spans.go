@@ -35,7 +35,7 @@ type Recorder struct {
 	mu      sync.Mutex
 	epochs  quota
 	records [len(operations)]quota
-	notes   []note // of the epoch that is ending
+	pending []pendingSpan // of the epoch that is ending
 }
 
 // Epoch describes an attempt at an epoch.
@@ -62,9 +62,9 @@ func (r *Recorder) EndEpoch(e Epoch) {
 	}
 	now := time.Now()
 	r.mu.Lock()
-	notes := r.notes
-	r.notes = nil
-	wanted := r.epochs.take(now, epochsPerSecond) || len(notes) > 0 || e.Failure != ""
+	notes := r.pending
+	r.pending = nil
+	wanted := r.epochs.allow(now, epochsPerSecond) || len(notes) > 0 || e.Failure != ""
 	r.mu.Unlock()
 	if !wanted {
 		return
@@ -96,7 +96,7 @@ func (r *Recorder) EndEpoch(e Epoch) {
 func (r *Recorder) admit(op operation, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.records[op].take(now, recordsPerSecond)
+	return r.records[op].allow(now, recordsPerSecond)
 }
 
 // quota counts events in windows of one second.
@@ -105,7 +105,7 @@ type quota struct {
 	used  int
 }
 
-func (q *quota) take(now time.Time, limit int) bool {
+func (q *quota) allow(now time.Time, limit int) bool {
 	if now.Sub(q.since) >= time.Second {
 		*q = quota{since: now}
 	}

@@ -39,7 +39,7 @@ var operations = [...]struct {
 // Task notes the sampled records of one goroutine. A nil Task notes nothing.
 type Task struct {
 	recorder *Recorder
-	notes    []note // since the last barrier
+	pending  []pendingSpan // since the last barrier
 }
 
 // NewTask returns a Task, or nil if r is.
@@ -53,36 +53,36 @@ func (r *Recorder) NewTask() *Task {
 // Read notes the rows that a source has read.
 func (t *Task) Read(source *dsl.Node, b *columnar.Batch) {
 	if t != nil && b.Traces != nil {
-		t.addRows(note{op: process, node: source.Name, topic: connectors.LogTopic(source.Source)}, b)
+		t.addRows(pendingSpan{op: process, node: source.Name, topic: connectors.LogTopic(source.Source)}, b)
 	}
 }
 
 // Wrote notes the rows that a sink has accepted.
 func (t *Task) Wrote(sink *dsl.Node, b *columnar.Batch) {
 	if t != nil && b.Traces != nil {
-		t.addRows(note{op: send, node: sink.Name, topic: sink.Sink.Topic}, b)
+		t.addRows(pendingSpan{op: send, node: sink.Name, topic: sink.Sink.Topic}, b)
 	}
 }
 
 // Failed notes that a row failed at a node. The cause is left out, since it can quote the record.
 func (t *Task) Failed(node *dsl.Node, context []byte) {
 	if t != nil && tracecontext.Sampled(context) {
-		t.add(note{op: fail, node: node.Name}, context)
+		t.add(pendingSpan{op: fail, node: node.Name}, context)
 	}
 }
 
 // Barrier hands the notes over to the epoch that is ending.
 func (t *Task) Barrier() {
-	if t == nil || len(t.notes) == 0 {
+	if t == nil || len(t.pending) == 0 {
 		return
 	}
 	r := t.recorder
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.notes, t.notes = append(r.notes, t.notes...), nil
+	r.pending, t.pending = append(r.pending, t.pending...), nil
 }
 
-func (t *Task) addRows(n note, b *columnar.Batch) {
+func (t *Task) addRows(n pendingSpan, b *columnar.Batch) {
 	for row := range b.Selected() {
 		context := b.Traces.At(row)
 		if !tracecontext.Sampled(context) {
@@ -98,18 +98,18 @@ func (t *Task) addRows(n note, b *columnar.Batch) {
 }
 
 // add reports whether the note was within the limit.
-func (t *Task) add(n note, context []byte) bool {
+func (t *Task) add(n pendingSpan, context []byte) bool {
 	if n.at = time.Now(); !t.recorder.admit(n.op, n.at) {
 		return false
 	}
 	h := tracecontext.Split(context)
 	n.headers = propagation.MapCarrier{tracecontext.ParentHeader: string(h.Parent), tracecontext.StateHeader: string(h.State)}
-	t.notes = append(t.notes, n)
+	t.pending = append(t.pending, n)
 	return true
 }
 
-// note holds what the span of a record needs.
-type note struct {
+// pendingSpan holds what the span of a record needs.
+type pendingSpan struct {
 	op          operation
 	at          time.Time
 	headers     propagation.MapCarrier
@@ -119,7 +119,7 @@ type note struct {
 }
 
 // start starts the span, as a child of the one that the record names.
-func (n note) start(tracer trace.Tracer, common trace.SpanStartOption) trace.Span {
+func (n pendingSpan) start(tracer trace.Tracer, common trace.SpanStartOption) trace.Span {
 	op, parent := operations[n.op], propagation.TraceContext{}.Extract(context.Background(), n.headers)
 	_, s := tracer.Start(parent, op.name+" "+cmp.Or(n.topic, n.node), common, trace.WithSpanKind(op.kind), trace.WithTimestamp(n.at))
 	s.SetAttributes(attribute.String("millrace.node", n.node))

@@ -172,8 +172,8 @@ func (b Board) Leader() (Report, bool) {
 	return b.latest(func(r Report) bool { return r.Led > 0 || monitor.Final(r.Status) }, func(r Report) int64 { return r.Led })
 }
 
-// standing returns the error that has ended the last run, unless another has had shard 0 since.
-func (b Board) standing() Failure {
+// unresolvedFailure returns the error that has ended the last run, unless another has had shard 0 since.
+func (b Board) unresolvedFailure() Failure {
 	leader, reported := b.Leader()
 	if leader.Status == monitor.StatusFailed || b.Failure.Fatal && (!reported || b.Failure.Offset > leader.Offset) {
 		return b.Failure
@@ -184,14 +184,14 @@ func (b Board) standing() Failure {
 // Of returns the report of the run that is in the group under a name. It has none if its release is older than
 // the topic, or it lacks the ACLs.
 func (b Board) Of(worker, version string) (Report, bool) {
-	r, ok := b.latest(func(r Report) bool { return r.Worker == worker }, Report.stamp)
+	r, ok := b.latest(func(r Report) bool { return r.Worker == worker }, Report.sequence)
 	// While the group rebalances it does not tell versions.
 	return r, ok && !monitor.Final(r.Status) && (version == "" || version == r.Version)
 }
 
 // BegunSince reports whether a worker has joined the group since the record at an offset was written.
 func (b Board) BegunSince(offset int64) bool {
-	_, ok := b.latest(func(r Report) bool { return r.Began > offset+1 }, Report.stamp)
+	_, ok := b.latest(func(r Report) bool { return r.Began > offset+1 }, Report.sequence)
 	return ok
 }
 
@@ -204,12 +204,12 @@ func (b Board) latest(match func(Report) bool, rank func(Report) int64) (last Re
 	return last, found
 }
 
-func (r Report) stamp() int64 { return max(r.Began, r.Led) }
+func (r Report) sequence() int64 { return max(r.Began, r.Led) }
 
-// nextStamp returns a value for Began or Led. The offsets alone would begin again in a recreated topic.
-func (b Board) nextStamp() int64 {
-	last, _ := b.latest(func(Report) bool { return true }, Report.stamp)
-	return max(b.next, last.stamp()) + 1
+// nextSequence returns a value for Began or Led. The offsets alone would begin again in a recreated topic.
+func (b Board) nextSequence() int64 {
+	last, _ := b.latest(func(Report) bool { return true }, Report.sequence)
+	return max(b.next, last.sequence()) + 1
 }
 
 // outdated returns the keys of the reports that are neither the leader's nor a member's.

@@ -25,7 +25,7 @@ const (
 func (b Board) Losses(now time.Time) []monitor.Loss {
 	var all []monitor.Loss
 	for _, key := range slices.Sorted(maps.Keys(b.losses)) {
-		all = append(all, current(b.losses[key], now)...)
+		all = append(all, unexpired(b.losses[key], now)...)
 	}
 	return append(monitor.SumLosses(all), b.standingLosses...)
 }
@@ -38,10 +38,10 @@ func (r *Reporter) UpdateStanding(ctx context.Context, losses []monitor.Loss) er
 	if r.Mute || slices.Equal(*r.standing, losses) {
 		return nil
 	}
-	if !r.turn.Acquire(ctx) {
+	if !r.writeLock.Acquire(ctx) {
 		return ctx.Err()
 	}
-	defer r.turn.Release()
+	defer r.writeLock.Release()
 	err := r.Write(ctx, r.Client, standingEntry(losses))
 	if err = r.tolerate(ctx, err); err == nil {
 		r.standing = &losses
@@ -60,15 +60,15 @@ func (b *Board) applyLosses(key string, value []byte) {
 	}
 }
 
-// current returns a copy of losses without those that have expired.
-func current(losses []monitor.Loss, now time.Time) []monitor.Loss {
+// unexpired returns a copy of losses without those that have expired.
+func unexpired(losses []monitor.Loss, now time.Time) []monitor.Loss {
 	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept || monitor.Passed(l, now) })
 }
 
 // expiredLosses returns tombstones for the workers whose losses have all expired.
 func (b Board) expiredLosses(now time.Time) (entries []Entry) {
 	for key, losses := range b.losses {
-		if len(current(losses, now)) == 0 {
+		if len(unexpired(losses, now)) == 0 {
 			entries = append(entries, Entry{Key: key})
 		}
 	}
@@ -123,7 +123,7 @@ type lossState struct {
 func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monitor.Stats) ([]Entry, lossState) {
 	key := lossesKey + worker
 	if !t.loaded {
-		t.earlier = current(b.losses[key], time.Now())
+		t.earlier = unexpired(b.losses[key], time.Now())
 		if slices.ContainsFunc(t.earlier, isClock) { // this run finds out anew
 			t.earlier, t.written.revision = slices.DeleteFunc(t.earlier, isClock), -1
 		}

@@ -60,37 +60,37 @@ type ReporterOptions struct {
 type Reporter struct {
 	ReporterOptions
 	*Topic
-	key        string
-	readable   wait.Signal // the topic has been read, so it can be followed
-	warnOnce   sync.Once
-	background sync.WaitGroup
-	stop       context.CancelFunc
-	succeeds   *outputsRecord  // what PrepareOutputs has last seen
-	rewinds    outputs.Rewinds // likewise
-	standing   *[]monitor.Loss // what the topic has; nil until UpdateStanding has looked
-	history    outputs.History // what publish has last got
-	succeeded  []byte          // Outputs, with the marks that follow from those
+	key            string
+	readable       wait.Signal // the topic has been read, so it can be followed
+	warnOnce       sync.Once
+	background     sync.WaitGroup
+	stop           context.CancelFunc
+	baseOutputs    *outputsRecord  // what PrepareOutputs has last seen
+	rewinds        outputs.Rewinds // likewise
+	standing       *[]monitor.Loss // what the topic has; nil until UpdateStanding has looked
+	history        outputs.History // what publish has last got
+	derivedOutputs []byte          // Outputs, with the marks that follow from those
 
-	mu         sync.Mutex
-	began, led int64
-	tookOver   int64   // led, as of the last take-over that succeeded
-	described  []byte  // succeeded, with history
-	usable     bool    // the topic has been read
-	untidy     bool    // reports may have become outdated
-	inherited  Failure // of the run before, until this one has recovered from it
+	mu           sync.Mutex
+	began, led   int64
+	tookOver     int64   // led, as of the last take-over that succeeded
+	described    []byte  // succeeded, with history
+	usable       bool    // the topic has been read
+	needsCleanup bool    // reports may have become outdated
+	inherited    Failure // of the run before, until this one has recovered from it
 
-	turn     wait.Lock // a lock on the fields below, held across requests
-	producer *client.Producer
-	last     gist
-	losses   lossTotals
-	replaced *outputsRecord // what it has last written its outputs over
-	lastAt   time.Time
-	since    time.Time // of the last report
-	deniedAt time.Time // a broker logs each denial, so a report is tried again only after backoff.Max
+	writeLock wait.Lock // a lock on the fields below, held across requests
+	producer  *client.Producer
+	last      reportDigest
+	losses    lossTotals
+	replaced  *outputsRecord // what it has last written its outputs over
+	lastAt    time.Time
+	since     time.Time // of the last report
+	deniedAt  time.Time // a broker logs each denial, so a report is tried again only after backoff.Max
 }
 
-// gist is what is worth a new report when it changes.
-type gist struct {
+// reportDigest is what is worth a new report when it changes.
+type reportDigest struct {
 	status                     monitor.Status
 	cause, suspended           string
 	began, led, obeys          int64
@@ -102,7 +102,7 @@ type gist struct {
 
 // Start returns a reporter that works in the background, until Finish.
 func Start(ctx context.Context, o ReporterOptions) *Reporter {
-	r := &Reporter{ReporterOptions: o, Topic: NewTopic(o.Pipeline), key: reportKey + rand.Text(), readable: wait.NewSignal(), turn: wait.NewLock()}
+	r := &Reporter{ReporterOptions: o, Topic: NewTopic(o.Pipeline), key: reportKey + rand.Text(), readable: wait.NewSignal(), writeLock: wait.NewLock()}
 	ctx, r.stop = context.WithCancel(ctx)
 	if !o.Mute {
 		r.background.Go(func() { r.follow(ctx) })
@@ -135,28 +135,28 @@ func (r *Reporter) Joining(ctx context.Context) error {
 		return err
 	}
 	defer r.readable.Notify() // an ACL that is granted later takes effect
-	return r.stamp(ctx, &r.began)
+	return r.advanceSequence(ctx, &r.began)
 }
 
 // Leading is Refresh for a run that has just got shard 0.
-func (r *Reporter) Leading(ctx context.Context) error { return r.stamp(ctx, &r.led) }
+func (r *Reporter) Leading(ctx context.Context) error { return r.advanceSequence(ctx, &r.led) }
 
-func (r *Reporter) stamp(ctx context.Context, stamp *int64) error {
+func (r *Reporter) advanceSequence(ctx context.Context, stamp *int64) error {
 	if err := r.Refresh(ctx); err != nil {
 		return err
 	}
 	board := r.Board()
-	if !r.turn.Acquire(ctx) {
+	if !r.writeLock.Acquire(ctx) {
 		return ctx.Err()
 	}
 	r.losses.followRewind(board, r.Progress)
-	r.turn.Release()
+	r.writeLock.Release()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.led == 0 {
-		r.inherited = board.standing()
+		r.inherited = board.unresolvedFailure()
 	}
-	*stamp, r.untidy = max(board.nextStamp(), r.began+1), true
+	*stamp, r.needsCleanup = max(board.nextSequence(), r.began+1), true
 	r.Progress.Changed.Notify()
 	return nil
 }
@@ -267,15 +267,15 @@ func (r *Reporter) Leaving(status monitor.Status, cause string) {
 func (r *Reporter) report(ctx context.Context, status monitor.Status, cause string) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if !r.turn.Acquire(ctx) {
+	if !r.writeLock.Acquire(ctx) {
 		return
 	}
-	defer r.turn.Release()
+	defer r.writeLock.Release()
 	r.mu.Lock()
 	began := r.began
 	led := r.led
 	usable := r.usable
-	untidy := r.untidy
+	untidy := r.needsCleanup
 	r.mu.Unlock()
 	if began == 0 || !usable || time.Since(r.deniedAt) < backoff.Max {
 		return
@@ -296,10 +296,10 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		report.Since = time.Now()
 		stats.Cause = cause
 	}
-	r.noteRecovery(stats)
-	report.Since = r.date(report.Status, stats.Cause, report.Since)
+	r.clearInheritedFailure(stats)
+	report.Since = r.statusSince(report.Status, stats.Cause, report.Since)
 	report.Suspended = abridge(stats.Suspended)
-	now := gistOf(report, stats)
+	now := digestOf(report, stats)
 	now.frontChanges = frontChanges
 	losses, lossState := r.losses.update(board, report.Worker, r.Progress, stats)
 	if _, listed := board.reports[r.key]; now == r.last && losses == nil && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
@@ -315,7 +315,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		entries = slices.Insert(entries, 0, Entry{FailureKey, failure})
 	}
 	if untidy {
-		entries = append(entries, r.tidy(ctx, board, report)...)
+		entries = append(entries, r.staleTombstones(ctx, board, report)...)
 	}
 	if r.send(ctx, append(entries, losses...)) {
 		r.losses.written = lossState
@@ -324,12 +324,12 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		r.since = report.Since
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.untidy = r.began != began || r.led != led
+		r.needsCleanup = r.began != began || r.led != led
 	}
 }
 
-// noteRecovery forgets the failure of the run before, once this one has got further.
-func (r *Reporter) noteRecovery(s monitor.Stats) {
+// clearInheritedFailure forgets the failure of the run before, once this one has got further.
+func (r *Reporter) clearInheritedFailure(s monitor.Stats) {
 	healthy := r.last.status == monitor.StatusRunning || r.last.status == monitor.StatusStandby
 	if s.RowsIn > 0 || healthy && time.Since(r.since) >= recoveredAfter {
 		r.mu.Lock()
@@ -338,9 +338,9 @@ func (r *Reporter) noteRecovery(s monitor.Stats) {
 	}
 }
 
-// date returns since, unless the status is older. Leaving may have dated this end already, for the run takes its
+// statusSince returns since, unless the status is older. Leaving may have dated this end already, for the run takes its
 // last status a moment later. And a failure that only repeats that of the run before keeps its time.
-func (r *Reporter) date(status monitor.Status, cause string, since time.Time) time.Time {
+func (r *Reporter) statusSince(status monitor.Status, cause string, since time.Time) time.Time {
 	switch {
 	case monitor.Final(status) && status == r.last.status:
 		return r.since
@@ -365,8 +365,8 @@ func abridge(tables []monitor.SuspendedTable) []monitor.SuspendedTable {
 	return tables
 }
 
-func gistOf(r Report, s monitor.Stats) gist {
-	g := gist{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, 0, 0}
+func digestOf(r Report, s monitor.Stats) reportDigest {
+	g := reportDigest{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, 0, 0}
 	for _, n := range s.Nodes {
 		g.backlog += n.Remote.BacklogBytes
 		g.migrated += n.Migration.Done + n.Migration.Visited
@@ -374,9 +374,9 @@ func gistOf(r Report, s monitor.Stats) gist {
 	return g
 }
 
-// tidy returns tombstones for the reports of runs that are gone. A run that only seems so, because it is
+// staleTombstones returns tombstones for the reports of runs that are gone. A run that only seems so, because it is
 // frozen or about to join, misses its report and writes it again.
-func (r *Reporter) tidy(ctx context.Context, board Board, own Report) (entries []Entry) {
+func (r *Reporter) staleTombstones(ctx context.Context, board Board, own Report) (entries []Entry) {
 	workers, err := membership.Describe(ctx, r.Client, r.Pipeline)
 	if err != nil {
 		return nil // the next run does it
@@ -436,8 +436,8 @@ func (r *Reporter) Finish(replaced bool) {
 	case replaced:
 		r.send(ctx, []Entry{{Key: r.key}})
 	case stats.Status == monitor.StatusFailed:
-		r.noteRecovery(stats)
-		failure := Failure{Text: stats.Cause, Worker: r.Self.Worker, At: r.date(stats.Status, stats.Cause, stats.StatusSince)}
+		r.clearInheritedFailure(stats)
+		failure := Failure{Text: stats.Cause, Worker: r.Self.Worker, At: r.statusSince(stats.Status, stats.Cause, stats.StatusSince)}
 		if err := r.Fail(ctx, r.Client, failure, r.began > 0); err != nil {
 			r.Logger.Debug("could not report the failure", "error", err)
 		}

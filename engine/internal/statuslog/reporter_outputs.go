@@ -25,12 +25,12 @@ func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, 
 	}
 	r.standing = nil // another worker may have had the shard
 	last := r.Board().outputs
-	if r.succeeds == nil || *r.succeeds != last || !reflect.DeepEqual(r.rewinds, rewinds) { // or an earlier attempt may have written results
-		if err := r.succeed(ctx, last, rewinds); err != nil {
+	if r.baseOutputs == nil || *r.baseOutputs != last || !reflect.DeepEqual(r.rewinds, rewinds) { // or an earlier attempt may have written results
+		if err := r.deriveOutputs(ctx, last, rewinds); err != nil {
 			return err
 		}
 	}
-	return r.publish(ctx, history, outputs.HasRewinds)
+	return r.publishOutputs(ctx, history, outputs.HasRewinds)
 }
 
 // TookOver makes the run describe its outputs, at once if queries would otherwise misread its results. Call it once it
@@ -40,7 +40,7 @@ func (r *Reporter) TookOver(ctx context.Context, history outputs.History) error 
 	if r.Mute {
 		return nil
 	}
-	err := r.publish(ctx, history, outputs.Suffices)
+	err := r.publishOutputs(ctx, history, outputs.Suffices)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.tookOver = r.led
@@ -50,18 +50,18 @@ func (r *Reporter) TookOver(ctx context.Context, history outputs.History) error 
 
 // Committed makes the outputs follow the history of an epoch that has committed. It shares a goroutine with TookOver.
 func (r *Reporter) Committed(ctx context.Context, history outputs.History) {
-	if r.Mute || r.succeeds == nil || reflect.DeepEqual(r.history, history) {
+	if r.Mute || r.baseOutputs == nil || reflect.DeepEqual(r.history, history) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	_ = r.publish(ctx, history, outputs.Suffices) // describeOutputs tries again
+	_ = r.publishOutputs(ctx, history, outputs.Suffices) // describeOutputs tries again
 	r.Progress.Changed.Notify()
 }
 
-// publish completes the run's outputs, and writes them unless those in the topic suffice until describeOutputs does.
-func (r *Reporter) publish(ctx context.Context, history outputs.History, suffices func(last, next []byte) bool) error {
-	last, described := r.Board().outputs, outputs.WithHistory(r.succeeded, r.Graph, history)
+// publishOutputs completes the run's outputs, and writes them unless those in the topic suffice until describeOutputs does.
+func (r *Reporter) publishOutputs(ctx context.Context, history outputs.History, suffices func(last, next []byte) bool) error {
+	last, described := r.Board().outputs, outputs.WithHistory(r.derivedOutputs, r.Graph, history)
 	r.history = history
 	r.mu.Lock()
 	r.described = described
@@ -69,10 +69,10 @@ func (r *Reporter) publish(ctx context.Context, history outputs.History, suffice
 	if suffices([]byte(last.value), described) {
 		return nil
 	}
-	if !r.turn.Acquire(ctx) {
+	if !r.writeLock.Acquire(ctx) {
 		return ctx.Err()
 	}
-	defer r.turn.Release()
+	defer r.writeLock.Release()
 	err := r.Write(ctx, r.Client, Entry{outputs.Key, json.RawMessage(described)})
 	if err == nil {
 		r.replaced = &last
@@ -80,7 +80,7 @@ func (r *Reporter) publish(ctx context.Context, history outputs.History, suffice
 	return r.tolerate(ctx, err)
 }
 
-func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outputs.Rewinds) error {
+func (r *Reporter) deriveOutputs(ctx context.Context, last outputsRecord, rewinds outputs.Rewinds) error {
 	value, changed, err := outputs.Succeed(ctx, r.Client, []byte(last.value), r.Outputs, rewinds)
 	if err != nil {
 		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
@@ -88,9 +88,9 @@ func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outp
 	for _, s := range changed {
 		r.Logger.Warn(s.ReshapeWarning(r.Pipeline), "sink", s.Name, "topic", s.Topic)
 	}
-	r.succeeds = &last
+	r.baseOutputs = &last
 	r.rewinds = rewinds
-	r.succeeded = value
+	r.derivedOutputs = value
 	return nil
 }
 

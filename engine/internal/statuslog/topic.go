@@ -96,7 +96,7 @@ func (t *Topic) CatchUp(ctx context.Context, c *client.Client) error {
 		err = t.read(ctx, c, resets, from, ends[t.at])
 	}
 	if err == nil {
-		t.publish()
+		t.publishOrders()
 	}
 	return t.explain("read", err)
 }
@@ -143,7 +143,7 @@ func (t *Topic) read(ctx context.Context, c *client.Client, resets int, from, to
 			return err
 		}
 		if to < 0 && got.AtEnd {
-			t.publish()
+			t.publishOrders()
 		}
 	}
 	return nil
@@ -173,8 +173,8 @@ func (t *Topic) apply(resets int, got *client.Fetched) error {
 	return records.Err()
 }
 
-// publish puts the board's orders into effect.
-func (t *Topic) publish() {
+// publishOrders puts the board's orders into effect.
+func (t *Topic) publishOrders() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !reflect.DeepEqual(t.pause, t.board.Pause) || !reflect.DeepEqual(t.hold, t.board.Hold) {
@@ -231,7 +231,7 @@ func (t *Topic) Fail(ctx context.Context, c *client.Client, f Failure, joined bo
 		return err
 	}
 	if !joined && t.CatchUp(ctx, c) == nil { // a Reporter dates the failure of a run that has joined
-		f.At = t.Board().standing().firstTime(f.Text, f.At)
+		f.At = t.Board().unresolvedFailure().firstTime(f.Text, f.At)
 	}
 	others, _ := membership.Describe(ctx, c, t.pipeline) // if it is denied, so were the workers
 	f.Text = Shorten(f.Text)

@@ -88,12 +88,12 @@ func (t *Task) EndRead(waited time.Duration) {
 // Enter makes the node Busy and blocks its caller, which it returns:
 //
 //	defer timer.Enter().Resume()
-func (t *Timer) Enter() (caller *Timer) { return t.takeOver(Blocked) }
+func (t *Timer) Enter() (caller *Timer) { return t.becomeCurrent(Blocked) }
 
 // Resume makes the node Busy again, and the node that it called Idle.
-func (t *Timer) Resume() { t.takeOver(Idle) }
+func (t *Timer) Resume() { t.becomeCurrent(Idle) }
 
-func (t *Timer) takeOver(other State) *Timer {
+func (t *Timer) becomeCurrent(other State) *Timer {
 	task := t.task
 	task.mu.Lock()
 	defer task.mu.Unlock()
