@@ -1,4 +1,5 @@
-// Package deadletter reads a pipeline's dead letters, and keeps the topic through which they are redriven.
+// Package deadletter reads a pipeline's dead letters, which are its error rows in topics. It also keeps the redrive
+// topic, through which commands ask the workers to process those records again; see docs/internals/redrive.md.
 package deadletter
 
 import (
@@ -28,23 +29,24 @@ const (
 // Book is the content of a pipeline's redrive topic.
 //
 // A position in the dead-letter topic, moved in a transaction, would let commands fence each other, block the workers
-// while a killed command's transaction is open, and allow no filter. The topic is a set instead:
+// while a killed command's transaction is open, and allow no filter. The redrive topic is a set of requests and outcomes
+// instead:
 //
 //  1. A request's key follows from its letter, so all commands make the same request.
 //  2. A worker writes the outcome in the epoch that has the record's effects, and deletes the request.
 //  3. A request that has an outcome is void, whichever was written first.
-//  4. Outcomes are deleted only below the horizon, an epoch. The request for a letter below it is void too.
+//  4. Outcomes are deleted only below the horizon, an epoch. The request for a letter from an earlier epoch is void too.
 type Book struct {
 	Outcomes map[string]redrive.Outcome // by the key of the request
 
 	client    *client.Client
 	partition client.TopicPartition
-	requests  map[string]*redrive.Request // without an outcome
+	requests  map[string]*redrive.Request // the requests without an outcome, by key
 	end       int64
 
 	horizon       uint64
-	expiredBefore uint64          // the outcomes of all epochs before it are older than outcomesKept
-	obsoleteKeys  map[string]bool // the keys of lower horizons, and of requests below the horizon
+	expiredBefore uint64          // the outcomes of all epochs before this epoch are older than outcomesKept
+	obsoleteKeys  map[string]bool // keys for Expire to delete: lower horizons, and requests below the horizon
 }
 
 // NewBook returns a book that has read nothing.
@@ -74,7 +76,8 @@ func (b *Book) Read(ctx context.Context, until client.OffsetSpec) error {
 	return nil
 }
 
-// apply takes one record. It ignores those that it does not understand, which must not stop a pipeline.
+// apply updates the book with one record. It ignores records that it does not understand, which must not stop a
+// pipeline.
 func (b *Book) apply(r *record.Record) error {
 	if r.Value == nil {
 		b.applyTombstone(string(r.Key))
@@ -82,7 +85,7 @@ func (b *Book) apply(r *record.Record) error {
 		b.applyHorizon(epoch)
 	} else if key, ok := strings.CutPrefix(string(r.Key), outcomePrefix); ok {
 		var o redrive.Outcome
-		_ = json.Unmarshal(r.Value, &o) // whatever it says, the request has ended
+		_ = json.Unmarshal(r.Value, &o) // the request has ended, even if the outcome does not decode
 		b.Outcomes[key] = o
 		delete(b.requests, key)
 		if time.Since(time.UnixMilli(r.Timestamp)) > outcomesKept {
@@ -109,7 +112,8 @@ func (b *Book) Has(key string) bool {
 // Waiting returns the requests without an outcome, in no order.
 func (b *Book) Waiting() []*redrive.Request { return slices.Collect(maps.Values(b.requests)) }
 
-// Ask writes requests, after creating the topic if need be. It returns those that the topic rejects for their size.
+// Ask writes requests, after creating the topic if need be. It returns the requests that the topic rejects for their
+// size.
 func (b *Book) Ask(ctx context.Context, requests []*redrive.Request) (tooLarge []*redrive.Request, err error) {
 	if err := b.client.EnsureTopics(ctx, b.spec()); err != nil {
 		return nil, err

@@ -11,9 +11,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// An outcome keeps its letter from being redriven twice, so it is needed only while that letter exists. But a letter
-// that seems gone can return: its sink gets its former topic back, or a command has long waited for consent. So a
-// horizon stands in for the deleted outcomes. Its epoch is in its key, or the later of two commands could lower it.
+// An outcome keeps its letter from being redriven twice, so the outcome is needed only while that letter exists. But a
+// letter that seems gone can return: its sink gets its former topic back, or a command has waited long for the user's
+// consent. So a horizon stands in for the deleted outcomes: no letter from an epoch below the horizon is redriven. The
+// horizon's epoch is part of its record's key, since otherwise the later of two commands could lower it.
 
 // outcomesKept is the least time for which the totals of earlier redrives show a record.
 const outcomesKept = 7 * 24 * time.Hour
@@ -34,7 +35,7 @@ func (b *Book) Expire(ctx context.Context, oldestLetter uint64) error {
 	horizon = max(horizon, b.horizon)
 	keys := slices.Collect(maps.Keys(b.obsoleteKeys))
 	for key, o := range b.Outcomes {
-		if o.Epoch < horizon { // the request goes first, for earlier releases, which know no horizon
+		if o.Epoch < horizon { // the request is deleted first, for earlier releases, which know no horizon
 			keys = append(keys, requestPrefix+key, outcomePrefix+key)
 		}
 	}

@@ -30,14 +30,15 @@ type Letter struct {
 	Unreadable bool
 
 	Node, Cause   string
-	Source, Split string // empty if the row has no single record
+	Source, Split string // empty if the row does not come from a single source record
 	Offset        int64
-	Time          *int64 // in microseconds
+	Time          *int64 // the error row's column `time`, in microseconds
 	Key, Raw      []byte
 	Row           string // JSON, or empty
 }
 
-// RecordID returns what the letters of one record have in common. Rows of a file can share their line.
+// RecordID returns an ID that all letters of one source record share. It also covers the record's bytes, since rows of a
+// file can share their line.
 func (l *Letter) RecordID() string {
 	sum := sha256.Sum256(append(fmt.Appendf(nil, "%q %d ", l.Split, l.Offset), l.Raw...))
 	return hex.EncodeToString(sum[:12])
@@ -49,7 +50,7 @@ type Topic struct {
 
 	client  *client.Client
 	decoder codec.Decoder
-	read    map[int32]int64 // by partition, how far
+	read    map[int32]int64 // by partition, the offset at which the next Read begins
 }
 
 // OpenTopics returns the dead-letter topics of a pipeline. They need not exist.
@@ -119,7 +120,8 @@ func (t *Topic) Read(ctx context.Context, until client.OffsetSpec, do func(*Lett
 	return nil
 }
 
-// decode returns an error only if that is not the record's fault.
+// decode decodes a letter. It returns an error only for a failure that is not the record's fault; an invalid record
+// yields an Unreadable letter.
 func (t *Topic) decode(ctx context.Context, r *record.Record) (_ *Letter, err error) {
 	if messages, ok := t.decoder.(codec.MessageDecoder); ok && r.Value != nil {
 		if err = messages.DecodeMessage(ctx, &codec.Message{Key: r.Key, Value: r.Value}); err != nil && codec.Halts(err) {
@@ -146,7 +148,7 @@ func (t *Topic) decode(ctx context.Context, r *record.Record) (_ *Letter, err er
 	return l, nil
 }
 
-// column returns a column of a batch of one row, or nil if that is null.
+// column returns a column of a batch of one row, or nil if its value is null.
 func column(b *columnar.Batch, name string) arrow.Array {
 	if c := b.Cols[dsl.ErrorSchema.Index(name)]; !c.IsNull(0) {
 		return c

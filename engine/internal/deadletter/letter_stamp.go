@@ -13,10 +13,11 @@ import (
 // stampHeader is the header of a dead letter that holds its Stamp, as JSON.
 const stampHeader = "millrace-failed-in"
 
-// Stamp says who has written a dead letter, and when. Pipelines can share a topic for them.
+// Stamp identifies the pipeline, version and epoch that have written a dead letter. Several pipelines can share a
+// dead-letter topic.
 type Stamp struct {
 	Pipeline string `json:"pipeline"`
-	// ID tells the pipeline from a deleted one of its name. It is empty if topics have no IDs.
+	// ID distinguishes the pipeline from a deleted pipeline of the same name. It is empty if topics have no IDs.
 	ID      string `json:"id,omitempty"`
 	Version string `json:"version"`
 	Epoch   uint64 `json:"epoch"`
@@ -35,7 +36,7 @@ func NewStamp(ctx context.Context, c *client.Client, p *plan.Plan, version strin
 // Header returns the header of the letters of an epoch.
 func (s Stamp) Header(epoch uint64) client.Header {
 	s.Epoch = epoch
-	value, _ := json.Marshal(s) // strings and a number
+	value, _ := json.Marshal(s) // cannot fail: the stamp holds only strings and a number
 	return client.Header{Key: []byte(stampHeader), Value: value}
 }
 
@@ -44,7 +45,7 @@ func (s Stamp) SamePipeline(other Stamp) bool {
 	return s.Pipeline == other.Pipeline && (s.ID == other.ID || s.ID == "" || other.ID == "")
 }
 
-// stampOf returns a letter's stamp, or the zero Stamp if it has none, like those of earlier releases.
+// stampOf returns a letter's stamp, or the zero Stamp if it has none, like the letters of earlier releases.
 func stampOf(r *record.Record) (s Stamp) {
 	for headers := r.Headers(); headers.Next(); {
 		if string(headers.Key) == stampHeader && json.Unmarshal(headers.Value, &s) != nil {

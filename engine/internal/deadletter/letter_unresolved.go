@@ -11,21 +11,21 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Standing calls do for each dead letter of a pipeline that still stands for its row: no redrive has made up for it,
-// and the pipeline has not read its record again.
+// Standing calls do for each dead letter of a pipeline that is unresolved: its record has neither been redriven since,
+// nor been read again after a rewind.
 func Standing(ctx context.Context, c *client.Client, p *plan.Plan, env func(*dsl.Node) connectors.Env, rereads redrive.Rereads, do func(*Letter)) error {
 	own, err := NewStamp(ctx, c, p, "")
 	if err != nil {
 		return err
 	}
 	book := NewBook(c, p.RedriveTopic())
-	if _, err = c.DescribeTopic(ctx, p.RedriveTopic()); err == nil { // a read would wait for it to appear
+	if _, err = c.DescribeTopic(ctx, p.RedriveTopic()); err == nil { // check first, since a read would wait for the topic to appear
 		err = book.Read(ctx, client.LastStable)
 	}
 	if err != nil && !errors.Is(err, client.ErrUnknownTopic) {
 		return err
 	}
-	redriven := map[redrive.Place]uint64{} // the last epoch in which each record has entered
+	redriven := map[redrive.Place]uint64{} // the last epoch in which each record was redriven
 	for _, o := range book.Outcomes {
 		at := redrive.Place{Split: o.Split, Offset: o.Offset}
 		if o.Result != redrive.Refused {

@@ -18,7 +18,7 @@ type Outcomes struct {
 	Late          int `json:"late"`
 	FailedAgain   int `json:"failed_again"`
 	NotReplayable int `json:"not_replayable"`
-	Waiting       int `json:"waiting"` // for a worker
+	Waiting       int `json:"waiting"` // records that no worker has finished yet
 	// Reasons counts the records that were not redriven, or not exactly once.
 	Reasons []Count `json:"reasons"`
 }
@@ -26,7 +26,7 @@ type Outcomes struct {
 // reasonPrefixes begin the Reasons of each result.
 var reasonPrefixes = map[redrive.Result]string{redrive.Replayed: "replayed, but ", redrive.Late: "late: ", redrive.Failed: "failed again at ", redrive.Refused: "not replayable: "}
 
-// sum counts each attempt at a record once. An outcome without a result waits.
+// sum counts each attempt at a record once. An outcome without a result counts as Waiting.
 func sum(all []redrive.Outcome) (s Outcomes) {
 	type attempt struct {
 		record string
@@ -49,7 +49,8 @@ func sum(all []redrive.Outcome) (s Outcomes) {
 	return s
 }
 
-// earlier sums up the book before anything is added. A failure counts only until its record is tried again.
+// earlier sums up the outcomes of earlier redrives, before this redrive adds requests. A failure counts only until its
+// record is tried again.
 func (r *Replay) earlier() Outcomes {
 	var all []redrive.Outcome
 	tried := map[string]uint64{} // the epoch of each record's last attempt
@@ -67,8 +68,8 @@ func (r *Replay) earlier() Outcomes {
 	return sum(all)
 }
 
-// Outcomes returns what has become of the records so far, including those that were waiting before Start.
-// It does not wait for the workers.
+// Outcomes returns what has become of the records so far, including the records that were waiting before Start. It does
+// not wait for the workers.
 func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 	if err := r.book.Read(ctx, client.LastStable); err != nil {
 		return Outcomes{}, err
@@ -91,8 +92,8 @@ func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 	return sum(all), err
 }
 
-// followExchange corrects the outcomes of a distributed pipeline. A row that goes to another shard is processed an
-// epoch after its outcome was committed, so only a new letter shows that it has failed there.
+// followExchange corrects the outcomes of a distributed pipeline. A row that goes to another shard is processed an epoch
+// after its outcome was committed, so only a new letter shows that the row has failed there.
 func (r *Replay) followExchange(ctx context.Context, all []redrive.Outcome) error {
 	taken, err := r.options.Log.TakenBefore(ctx)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 // Effect is what a redrive does to a node.
 type Effect struct {
 	Node string `json:"node"`
-	Sink bool   `json:"sink"` // otherwise it is an operator with state
-	// Records is how many can reach it; a filter may drop some on the way.
+	Sink bool   `json:"sink"` // false for an operator with state
+	// Records is how many records can reach the node; a filter may drop some on the way.
 	Records int    `json:"records"`
 	Text    string `json:"text"`
 }
@@ -23,7 +23,7 @@ type Effect struct {
 // describe fills in the preview of a selection.
 func (r *Replay) describe(s *selection) {
 	var causes tally
-	warnings := map[string]int{} // how many records each concerns
+	warnings := map[string]int{} // how many records each warning concerns
 	for _, c := range s.inOrder() {
 		r.requests = append(r.requests, c.Request)
 		causes.add(c.letter.Source, c.letter.Node, c.letter.Cause, c.letters)

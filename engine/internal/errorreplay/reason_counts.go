@@ -11,11 +11,11 @@ import (
 type Count struct {
 	Source string `json:"source,omitempty"`
 	Node   string `json:"node,omitempty"`
-	Reason string `json:"reason"` // of the first, marked as an example if others quote other values
+	Reason string `json:"reason"` // the first member's reason, marked as an example if other members quote other values
 	Count  int    `json:"count"`
 }
 
-// maxReasons bounds the reasons that a tally tells apart.
+// maxReasons bounds the reasons that a tally distinguishes.
 const maxReasons = 200
 
 // example ends the reason of a count whose members quote different values.
@@ -48,7 +48,7 @@ func (t *tally) add(source, node, reason string, n int) {
 	}
 }
 
-// counts returns the largest first.
+// counts returns all counts, the largest first.
 func (t *tally) counts() []Count {
 	all := []Count{}
 	for _, c := range t.byKind {

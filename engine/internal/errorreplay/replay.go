@@ -1,5 +1,5 @@
-// Package errorreplay is the command's side of a redrive of dead letters. It chooses the letters, says what they will
-// do, asks the workers to redrive them, and collects the outcomes.
+// Package errorreplay is the side of a redrive that runs in the command `replay-errors`. It chooses the dead letters,
+// previews their effects, asks the workers to redrive them, and collects the outcomes.
 package errorreplay
 
 import (
@@ -43,8 +43,8 @@ type Options struct {
 
 // Replay is a planned redrive of a pipeline's dead letters. Its exported fields are the preview.
 type Replay struct {
-	Version string   `json:"version"` // of the pipeline that the preview is about
-	Topics  []string `json:"topics"`  // that hold the letters
+	Version string   `json:"version"` // the version of the pipeline that the preview is about
+	Topics  []string `json:"topics"`  // the topics that hold the letters
 	// Records is how many records will enter. Letters counts their letters by source, node and cause.
 	Records int     `json:"records"`
 	Letters []Count `json:"letters"`
@@ -52,7 +52,7 @@ type Replay struct {
 	Unreplayable []Count `json:"not_replayable"`
 	// Left is the number of letters beyond the limit of one redrive.
 	Left int `json:"left"`
-	// Effects says what the records do to each operator with state and to each sink.
+	// Effects describes what the records do to each operator with state and to each sink.
 	Effects  []Effect `json:"effects"`
 	Warnings []string `json:"warnings"`
 	// Readers names the other pipelines that read the topics which get rows.
@@ -65,10 +65,10 @@ type Replay struct {
 	stamp      deadletter.Stamp
 	topics     []*deadletter.Topic
 	book       *deadletter.Book
-	requests   []*redrive.Request // to be made
-	awaited    []*redrive.Request // those, and the ones that earlier commands have left waiting
-	tooLarge   map[string]bool    // by key
-	newLetters map[failure]string // what the letters since the preview say; see followExchange
+	requests   []*redrive.Request // the requests that Start will write
+	awaited    []*redrive.Request // the requests that Start has written, and the requests that earlier commands have left waiting
+	tooLarge   map[string]bool    // the requests that the redrive topic has rejected for their size, by key
+	newLetters map[failure]string // the node and cause of each letter written since the preview; see followExchange
 
 	oldestLetter uint64 // the least epoch of the pipeline's letters, whatever the filter
 }
@@ -150,8 +150,8 @@ func (r *Replay) needs() access.Needs {
 	return n
 }
 
-// Start hands the records to the workers. If none runs, they enter at the next run. Any number of commands
-// may do this for the same letters, also at once or after a crash: each letter is redriven once.
+// Start hands the records to the workers. If no worker runs, the records enter at the next run. Any number of commands
+// may do this for the same letters, even concurrently or after a crash: each letter is redriven once.
 func (r *Replay) Start(ctx context.Context) error {
 	tooLarge, err := r.book.Ask(ctx, r.requests)
 	if err == nil {

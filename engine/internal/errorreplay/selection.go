@@ -23,20 +23,21 @@ type selection struct {
 	*Replay
 	sinkRows
 	chosen  map[string]*choice // by the request's key
-	records map[string]bool    // that wait or are chosen, by ID
-	bytes   int                // of those
+	records map[string]bool    // the IDs of the records that already wait or have been chosen
+	bytes   int                // the total size of those records
 	refused tally
-	// routerRefusals holds the letters that the router refuses, until it is known whether a newer one stands for them.
+	// routerRefusals holds the letters that the router refuses. They are counted only at the end, when it is known
+	// whether a newer letter redrives the same record.
 	routerRefusals []refusal
-	// retried holds the nodes towards which a record was redriven when it failed again.
+	// retried holds, for each redrive that failed again, the nodes towards which the record was redriven.
 	retried map[failure][]string
 }
 
-// choice is a request, and the letters that stand for it.
+// choice is a request that the selection will make, with the letters that lead to it.
 type choice struct {
 	*redrive.Request
-	source  *dsl.Node          // nil for a row of a sink
-	letter  *deadletter.Letter // the first
+	source  *dsl.Node          // nil for a row that a sink's target has rejected
+	letter  *deadletter.Letter // the first of the letters
 	letters int
 }
 
@@ -65,7 +66,7 @@ func (r *Replay) newSelection() *selection {
 	return s
 }
 
-// consider chooses a letter, or counts why not.
+// consider chooses a letter for the redrive, or counts the reason why it cannot be redriven.
 func (s *selection) consider(l *deadletter.Letter) {
 	if !s.owns(l) {
 		return
@@ -114,8 +115,8 @@ func (f Filter) selects(l *deadletter.Letter) bool {
 	return !l.Written.Before(f.Since) && (f.Source == "" || f.Source == l.Source) && (f.Node == "" || f.Node == l.Node)
 }
 
-// owns reports whether a letter is this pipeline's. One without a stamp is taken to be the pipeline's if that has
-// its source, or else its node.
+// owns reports whether a letter is this pipeline's. A letter without a stamp counts as the pipeline's if the pipeline
+// has the letter's source or, for a letter without a source, its node.
 func (s *selection) owns(l *deadletter.Letter) bool {
 	if l.Stamp.Pipeline != "" {
 		return s.stamp.SamePipeline(l.Stamp)
@@ -150,7 +151,8 @@ func (s *selection) request(l *deadletter.Letter, source *dsl.Node) *redrive.Req
 		Record: connector.FailedRecord{Split: l.Split, Offset: l.Offset, TimestampMs: l.Written.UnixMilli(), Key: l.Key, Value: l.Raw, Bare: true, Cause: l.Cause},
 	}
 	q.Key = fmt.Sprintf("%s/%s/%s/%d/%08x", q.RecordID, l.Source, l.Node, q.Epoch, crc32.ChecksumIEEE([]byte(l.Row)))
-	// If a redrive has failed on its way to a node, the other branches behind the failure still have the record.
+	// If an earlier redrive failed on its way to a node, only that node lacks the record. The other branches downstream
+	// of the failure have had it from the first pass.
 	for _, node := range s.retried[failure{l.Split, l.Offset, q.Epoch}] {
 		if source != nil && s.router.Precedes(source, l.Node, node) {
 			q.Towards = append(q.Towards, node)
@@ -168,7 +170,8 @@ func mayBeTruncated(l *deadletter.Letter) bool {
 	return len(l.Raw) == monitor.ErrorPartBytes || strings.Contains(l.Cause, "(max_line)")
 }
 
-// useLetter returns why a choice cannot do with the record in its letter, or "".
+// useLetter prepares a choice to use the copy of the record in its letter. It returns why that copy is not enough, or
+// "".
 func (s *selection) useLetter(c *choice) string {
 	gone := ""
 	if s.options.Plan.SourceTopic(c.source) != "" {
@@ -198,14 +201,14 @@ func (s *selection) useLetter(c *choice) string {
 	return ""
 }
 
-// refuse takes a choice back.
+// refuse removes a choice, and counts its letters as not replayable.
 func (s *selection) refuse(c *choice, why string) {
 	delete(s.chosen, c.Key)
 	s.refused.add(c.letter.Source, c.letter.Node, why, c.letters)
 }
 
-// refusals counts the letters that cannot be redriven. It omits one whose record has failed at that node
-// again, as after a rewind, and enters through the new letter.
+// refusals counts the letters that cannot be redriven. It omits a letter whose record has failed at the same node again,
+// as after a rewind, and is redriven through the newer letter.
 func (s *selection) refusals() []Count {
 	entering := map[[2]string]bool{}
 	for _, c := range s.chosen {

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// fetchOriginals gives each choice its record. A letter has neither headers nor timestamp, so the record
-// comes from its topic if it is still there.
+// fetchOriginals gives each chosen request its source record. A letter has neither the record's headers nor its
+// timestamp, so the record comes from its topic if it is still there.
 func (s *selection) fetchOriginals(ctx context.Context) error {
 	f := &finder{client: s.options.Client}
 	defer f.close()
@@ -40,7 +40,8 @@ func (s *selection) fetchOriginals(ctx context.Context) error {
 	return nil
 }
 
-// useOriginal completes a choice with a record of its topic, and reports whether that is the letter's.
+// useOriginal completes a choice with the record at its offset in the source's topic, and reports whether that is the
+// record of the letter.
 func (s *selection) useOriginal(c *choice, original *record.Record) bool {
 	r, raw := &c.Record, c.letter.Raw
 	switch {
@@ -73,7 +74,7 @@ type finder struct {
 	start, end int64
 	cursor     *client.Cursor // nil until a record of the partition is fetched
 	records    client.Records
-	at         bool // records is at a record of the last fetch
+	at         bool // records is positioned at a record of the last fetch
 }
 
 // find returns the record at an offset, valid until the next call, or nil if it is gone.
@@ -108,7 +109,7 @@ func (f *finder) find(ctx context.Context, tp client.TopicPartition, offset int6
 	return &f.records.Record, nil
 }
 
-// enter turns to another partition. One that does not exist has no offsets.
+// enter switches to another partition. A partition that does not exist is treated as empty.
 func (f *finder) enter(ctx context.Context, tp client.TopicPartition) error {
 	f.close()
 	*f = finder{client: f.client, partition: tp, fetcher: f.client.NewFetcher(client.FetcherOptions{MaxWait: time.Millisecond, PartitionMaxBytes: 256 << 10, BufferBytes: 256 << 10})}

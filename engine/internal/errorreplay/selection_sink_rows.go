@@ -15,7 +15,7 @@ type sinkRows struct {
 	equal    map[string]int // how many letters of the present topic have the same sink, epoch and row
 }
 
-// considerRow is consider for a letter without a source record. It reports whether that is a remote sink's.
+// considerRow is consider for a letter without a source record. It reports whether the letter belongs to a remote sink.
 func (s *selection) considerRow(l *deadletter.Letter) bool {
 	sink, refusal := s.router.Sink(l.Node)
 	if sink == nil {
@@ -28,7 +28,8 @@ func (s *selection) considerRow(l *deadletter.Letter) bool {
 		s.refused.add("", l.Node, refusal, 1)
 		return true
 	}
-	// A stream can have equal rows, and each must arrive. But two topics can have the letter of one row.
+	// A stream can have equal rows, and each must arrive, so equal letters within a topic get different IDs. But two
+	// topics can both have the letter of one row, so the numbering restarts for each topic.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %s", l.Node, l.Stamp.Epoch, l.Row))
 	s.equal[string(sum[:12])]++
 	id := fmt.Sprintf("%x-%d", sum[:12], s.equal[string(sum[:12])])
@@ -40,7 +41,7 @@ func (s *selection) considerRow(l *deadletter.Letter) bool {
 		s.Left++
 	default:
 		q := &redrive.Request{Key: id, RecordID: id, Sink: l.Node, Epoch: l.Stamp.Epoch, Version: l.Stamp.Version}
-		q.Record.Value, q.Record.Offset = []byte(l.Row), int64(len(s.records)) // which keeps the letters' order
+		q.Record.Value, q.Record.Offset = []byte(l.Row), int64(len(s.records)) // the offset keeps the letters' order
 		if err := s.decoders.Decode(sink, q.Record.Value); err != nil {
 			s.refused.add("", l.Node, err.Error(), 1)
 			break

@@ -13,57 +13,58 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Barrier is the last thing that a shard tells every shard in an epoch. Watermarks travel only here, so
-// their cost does not depend on the number of partitions.
+// Barrier is the last message that a shard sends to every shard in an epoch of a distributed pipeline. Watermarks travel
+// between shards only in barriers, so their cost does not depend on the number of partitions.
 type Barrier struct {
 	Flags          Flags
 	Fronts         []Front             // by hop
 	Times          []eventtime.Summary // by source
-	Tallies        []Tally             // of the nodes with an on_error.max_rate, which another version may have changed
+	Tallies        []Tally             // one for each node with an on_error.max_rate; another version may have other such nodes
 	Truncations    []TruncatedHop
 	SinkWatermarks map[sinkwatermark.Target]int64
 }
 
-// Flags is what a shard says of itself.
+// Flags describes the state of the shard that sends a barrier; see docs/internals/shards.md.
 type Flags uint8
 
 // The flags.
 const (
-	Unfinished Flags = 1 << iota // a task has steps left, so no source may be read
+	Unfinished Flags = 1 << iota // a task has results left for further epochs, so no shard may read a source
 	Throttled                    // an outbox is full
-	Crowded                      // its input was too much for one epoch
-	Draining                     // it reads no source any longer, and nobody else should
-	Quiet                        // it drains, and has told nothing new
-	Ticking                      // its watermarks may follow the clock without a further barrier
-	Recounting                   // it has restarted, so the rows in its lookups wait all their epochs again
+	Crowded                      // the shard's input was too much for one epoch, so the senders should send less
+	Draining                     // the shard has stopped reading sources for a change of layout, and the others should too
+	Quiet                        // the shard is draining, and has sent nothing new
+	Ticking                      // the shard's watermarks may follow the clock without a further barrier
+	Recounting                   // the shard has restarted, so rows that wait for a lookup's table count their epochs again
 )
 
-// Front is how far the senders of a hop have come.
+// Front is the progress of the senders of a hop: their least watermark, and whether all have loaded their sources.
 type Front struct {
 	Watermark int64 `json:"watermark"`
 	Loaded    bool  `json:"loaded,omitempty"` // see Sender.Barrier
 }
 
-// Behind returns how far both have come.
+// Behind returns the progress that both f and o have made: the minimum of each field.
 func (f Front) Behind(o Front) Front {
 	return Front{min(f.Watermark, o.Watermark), f.Loaded && o.Loaded}
 }
 
-// Ahead returns how far either has come.
+// Ahead returns the progress that f or o has made: the maximum of each field.
 func (f Front) Ahead(o Front) Front {
 	return Front{max(f.Watermark, o.Watermark), f.Loaded || o.Loaded}
 }
 
-// Complete is the front of no sender at all.
+// Complete is the Front of a hop without senders. It holds nothing back.
 var Complete = Front{columnar.MaxTime, true}
 
-// Tally counts the rows that have reached a node in a shard, and those that have failed there.
+// Tally counts the rows that have reached a node in a shard, and the rows that have failed there.
 type Tally struct {
-	Node         int64 // a hash of its name
+	Node         int64 // a hash of the node's name
 	Rows, Failed int64
 }
 
-// sinkTallies is the highest Node of a tally that encodes one of the SinkWatermarks. Earlier releases ignore it.
+// Barrier.SinkWatermarks are encoded as tallies whose Node is sinkTallies or lower. Earlier releases ignore such
+// tallies.
 const sinkTallies = -1 << 32
 
 func (b *Barrier) addTally(t Tally) {

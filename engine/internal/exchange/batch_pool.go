@@ -15,7 +15,7 @@ type pooledBatch struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer // nil where the column is not copied
 	batch   columnar.Batch
-	message Rows // of batch
+	message Rows // refers to batch
 	keys    columnar.Keys
 	times   []int64
 	before  []int64
@@ -102,14 +102,14 @@ func gather[T any](dst, src []T, rows []int32) []T {
 // locality. A sync.Pool would be emptied by every garbage collection, just when load is high.
 type batchPool struct {
 	create func() *pooledBatch
-	limit  int // for bytes
+	limit  int // put drops a batch once bytes has reached this
 
 	mu    sync.Mutex
 	idle  []*pooledBatch // guarded by mu
 	bytes int            // total size of idle; guarded by mu
 }
 
-// poolBytes is the highest limit of a pool.
+// poolBytes is the highest limit of a pool, in bytes.
 const poolBytes = 16 << 20
 
 func (s *batchPool) get() *pooledBatch {

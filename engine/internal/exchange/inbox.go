@@ -14,12 +14,12 @@ import (
 type Message struct {
 	Kind         Kind
 	Loaded       bool  // for BarrierKind; see Sender.Barrier
-	Input        int   // which input of the keyed operator the rows are for; after the last: they are partials
+	Input        int   // the operator's input that the rows are for; the index after the last input marks partials
 	Rows         *Rows // for RowsKind
 	ID           int64 // for rows from another shard: the same in every attempt at the epoch, and not 0
 	Watermark    int64 // for WatermarkKind
-	Reading      int64 // for CompleteKind
-	KeepsMissing bool  // likewise
+	Reading      int64 // for CompleteKind; see columnar.Positions.Reading
+	KeepsMissing bool  // for CompleteKind; see connectors.Read.KeepsMissing
 
 	Truncation *Truncation // for TruncateKind
 }
@@ -32,14 +32,13 @@ const (
 	RowsKind Kind = iota
 	WatermarkKind
 	BarrierKind
-	CompleteKind  // all rows of a reading have been sent
+	CompleteKind  // all rows of a reading, a full snapshot of a table source, have been sent
 	EndedKind     // the sender, a table split, has ended but keeps its watermark
 	TruncateKind  // the sender's table is emptied
 	InterruptKind // from no sender; see Inbox.Interrupt
 )
 
-// Rows carries rows that the exchange copied out of a batch. The receiver
-// owns it until it calls release.
+// Rows carries rows that the exchange copied out of a batch. The receiver owns it until it calls Release.
 type Rows struct {
 	Batch *columnar.Batch
 	bytes int
@@ -55,16 +54,16 @@ func (m *Rows) Release() {
 
 // Inbox is a task's queue of messages from all its senders.
 //
-// Barriers are aligned, so that state at a barrier reflects whole epochs: after a sender's
-// barrier, the task reads only the other senders until theirs arrive. A single channel cannot do
-// that, so each sender has its own queue, and take skips the blocked ones.
+// Barriers are aligned, so that state at a barrier reflects whole epochs: after a sender's barrier, the task reads only
+// the other senders until theirs arrive. A single channel cannot do that, so each sender has its own queue, and Take
+// skips the queues of blocked senders.
 //
 // A source of 400 partitions gives every task 400 queues, so all inboxes also share a memory
 // budget. A strict budget could deadlock, with blocked queues holding all of it. Therefore an
 // idle task always admits a message.
 //
 //  1. A sender's messages are taken in the order in which they were put.
-//  2. After take returns a sender's barrier, that sender is blocked until release.
+//  2. After Take returns a sender's barrier, that sender is blocked until Release.
 //  3. One sender's queued bytes exceed inboxBytes by less than a message.
 //  4. The queued bytes of all inboxes exceed the budget by at most two messages per task.
 //  5. While a task has nothing to take, no unblocked sender waits for space.
@@ -74,12 +73,12 @@ type Inbox struct {
 	mu        sync.Mutex
 	ready     sync.Cond // a message arrived, or the inbox closed
 	senders   []senderQueue
-	next      int // the sender after the one that was served last
+	next      int // the sender after the last sender that was served
 	blocked   int // senders whose barrier was taken
-	available int // messages of unblocked senders
-	batches   int // messages with rows, of all senders
+	available int // queued messages of unblocked senders
+	batches   int // queued messages with rows, of all senders
 	waiting   int // senders that wait for space
-	woken     int // the sender after the one that was woken last
+	woken     int // the sender after the last sender that was woken
 	err       error
 
 	interrupted bool
@@ -104,7 +103,7 @@ const Unbounded = math.MaxInt64
 type Budget struct {
 	Limit int64
 	Used  atomic.Int64
-	Idle  int64 // if not 0, bounds the batches that each input of an operator keeps for reuse
+	Idle  int64 // if not 0, bounds the bytes of batches that each input of an operator keeps for reuse
 }
 
 func (a *Budget) exhausted() bool { return a.Used.Load() >= a.Limit }
@@ -118,13 +117,13 @@ func newInbox(senders int, shared *Budget) *Inbox {
 	return in
 }
 
-// put queues a message, waiting for space if it carries rows. It fails only after close.
+// put queues a message, waiting for space if it carries rows. It fails only after Close.
 func (in *Inbox) put(sender int, m Message) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	q := &in.senders[sender]
 	for m.Rows != nil && in.err == nil && !in.admits(q) {
-		in.wake() // this sender may have been woken instead of one that has space
+		in.wake() // this sender may have been woken instead of a sender that has space
 		q.waiting = true
 		in.waiting++
 		q.space.Wait()
@@ -149,7 +148,7 @@ func (in *Inbox) put(sender int, m Message) error {
 	return nil
 }
 
-// hasQueuedRows reports whether rows wait for the task.
+// hasQueuedRows reports whether rows wait for the task, which means that the task is falling behind.
 func (in *Inbox) hasQueuedRows() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -167,8 +166,8 @@ func (in *Inbox) admits(q *senderQueue) bool {
 	return q.bytes < inboxBytes
 }
 
-// wake wakes one waiting sender that has space, which wakes the next after its put. Space that
-// other inboxes free is noticed at the next take from this one.
+// wake wakes one waiting sender that has space, which wakes the next after its put. Space that other inboxes free is
+// noticed at the next Take from this inbox.
 func (in *Inbox) wake() {
 	if in.waiting == 0 || in.available > 0 && in.shared.exhausted() {
 		return
@@ -193,8 +192,8 @@ func (in *Inbox) wakeSender(q *senderQueue) {
 	}
 }
 
-// Take waits for the next message of an unblocked sender. A barrier blocks its sender; aligned
-// reports whether it was the last one missing.
+// Take waits for the next message of an unblocked sender. A barrier blocks its sender; aligned reports whether it was
+// the last barrier missing in this epoch.
 func (in *Inbox) Take() (sender int, m Message, aligned bool, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -222,7 +221,7 @@ func (in *Inbox) Interrupt() {
 	in.ready.Signal()
 }
 
-// Poll is a non-blocking take that starts its round-robin at sender first.
+// Poll is a non-blocking Take that starts its round-robin at sender first.
 func (in *Inbox) Poll(first int) (sender int, m Message, aligned, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -280,7 +279,7 @@ func (in *Inbox) Release() {
 	in.wake()
 }
 
-// Close makes every put and take fail with err, now and later.
+// Close makes every put and Take fail with err, now and later.
 func (in *Inbox) Close(err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

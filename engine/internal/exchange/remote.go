@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// In a distributed pipeline, a sender writes to an Outlet instead of the inboxes, also the rows of its
-// own shard. An epoch later, the shard that owns their keys hands them to its tasks. A message is:
+// In a distributed pipeline, a sender writes all rows to an Outlet instead of the inboxes, including the rows for its
+// own shard. An epoch later, the shard that owns their keys hands the rows to its tasks. A message is:
 //
 //	hop       uvarint; see plan.Hops
 //	kind (1)  RowsKind or CompleteKind
@@ -20,9 +20,9 @@ import (
 //	          the last has the operator's partials; see Combiners
 //	complete  the reading as a uvarint, and a byte that is 1 for KeepsMissing
 
-// Outlet is one chain's end of a hop.
+// Outlet is one chain's end of a hop in a distributed pipeline. It encodes rows as messages to other shards.
 type Outlet struct {
-	// Front and Truncation are set at each barrier of the chain, for the shard's own barrier.
+	// Front and Truncation are set at each barrier of the chain. The shard reads them to build its own Barrier.
 	Front      Front
 	Truncation *Truncation
 
@@ -32,7 +32,7 @@ type Outlet struct {
 	encoder    Encoder
 	message    []byte
 	selected   []int32
-	truncation *Truncation // since the last barrier
+	truncation *Truncation // requested since the last barrier, or nil
 }
 
 // NewOutlet returns an outlet to that many shards. send must not retain the message.
@@ -40,7 +40,8 @@ func NewOutlet(hop, shards int, send func(shard int, message []byte) error) *Out
 	return &Outlet{hop: hop, shards: shards, send: send}
 }
 
-// NewRemoteSender is like NewSender for a sender whose rows go to the shards that placement names.
+// NewRemoteSender is like NewSender for a sender that writes to an Outlet. placement maps each state partition to its
+// shard.
 func (x *Exchange) NewRemoteSender(out *Outlet, placement []int32, clock *stopwatch.Task, late LateFunc) *Sender {
 	s := x.newSender(placement, out.shards, clock, late)
 	s.outlet = out
@@ -62,7 +63,7 @@ func (o *Outlet) Push(b *columnar.Batch) error {
 	return o.rows(0, 0, b, o.selected, Carry{Positions: true})
 }
 
-// sendToShards sends the rows of b to the shards that s.rows names.
+// sendToShards writes the rows of b to the outlet, for the shards to which s.rows assigns them.
 func (in *Input) sendToShards(b *columnar.Batch) error {
 	s := in.s
 	for shard, rows := range s.rows {
@@ -76,7 +77,8 @@ func (in *Input) sendToShards(b *columnar.Batch) error {
 	return nil
 }
 
-// broadcast is Sender.Broadcast. Only the end of a reading needs its place among the rows.
+// broadcast implements Sender.Broadcast for an outlet. Only a CompleteKind message is sent, since it must keep its place
+// among the rows. The watermark and a truncation travel in the shard's Barrier.
 func (o *Outlet) broadcast(m Message, watermark int64) error {
 	switch m.Kind {
 	case BarrierKind:
@@ -109,7 +111,8 @@ type Arrival struct {
 
 var errMessage = errors.New("a message does not fit this pipeline")
 
-// ReadArrival reads the beginning of a message of a pipeline with that many hops. The result refers to it.
+// ReadArrival decodes the header of a message, for a pipeline with the given number of hops. The result shares memory
+// with the message.
 func ReadArrival(message []byte, hops int) (Arrival, error) {
 	hop, n := binary.Uvarint(message)
 	if n <= 0 || n == len(message) || hop >= uint64(hops) {
@@ -122,7 +125,7 @@ func ReadArrival(message []byte, hops int) (Arrival, error) {
 	return Arrival{int(hop), Kind(message[n]), number, message[n+1+m:]}, nil
 }
 
-// Count returns how many rows a message of an Outlet has. The end of a reading counts as one.
+// Count returns how many rows a message of an Outlet has. A CompleteKind message counts as one row.
 func Count(message []byte) int64 {
 	a, _ := ReadArrival(message, math.MaxInt)
 	if a.kind == CompleteKind {
@@ -140,13 +143,14 @@ func (a Arrival) Rows(d *Decoder) (*columnar.Batch, error) {
 	return d.Decode(a.rest)
 }
 
-// Refit makes Receive decode the input's rows with another schema, and convert them.
+// Refit makes Receive decode the input's rows with the schema sent, which another version of the pipeline has used, and
+// then pass them through convert.
 func (in *Input) Refit(sent *columnar.Schema, convert func(*columnar.Batch) (*columnar.Batch, error)) {
 	in.decoder, in.refit = NewDecoder(sent), convert
 }
 
-// Receive hands a message to the tasks, in place of the sender that has shipped it in the given epoch. id
-// tells it from the epoch's other messages, and is not 0.
+// Receive hands a message to this shard's tasks, on behalf of the remote sender that wrote it in the given epoch. id
+// distinguishes the message from the epoch's other messages, and is not 0.
 func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 	if a.kind == CompleteKind && len(a.rest) == 1 {
 		return s.Broadcast(Message{Kind: CompleteKind, Reading: readingID(epoch, int64(a.number)), KeepsMissing: a.rest[0] == 1})
@@ -183,6 +187,7 @@ func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 	return in.sendToTasks(b, id)
 }
 
-// readingID numbers a reading anew. Its source counts from 1 after a restart, but the tasks of other shards
-// may still have staged a reading that was never completed.
+// readingID makes the number of a reading (a full snapshot of a table source) unique by adding the epoch. A source
+// counts its readings from 1 after a restart, but the tasks of other shards may still have staged an earlier reading
+// that was never completed.
 func readingID(epoch uint64, reading int64) int64 { return int64(epoch<<24) + reading }

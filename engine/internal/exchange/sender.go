@@ -17,7 +17,7 @@ import (
 // ones. Columns that the operator does not read are not copied and arrive as nil.
 type Sender struct {
 	Node  *dsl.Node // the operator
-	Index int       // the index under which the inboxes know it
+	Index int       // the index under which the inboxes know this sender
 
 	// Disorder returns by how many microseconds Batch.Before trails the event time that the rows' split has reached.
 	Disorder func() int64
@@ -26,30 +26,30 @@ type Sender struct {
 	Snapshot       bool  // table changes are valid from the beginning of time
 	KeepsTimes     bool  // the rows are out of their split's order, so RisingTimes must not apply
 
-	Stamps *Stamps // of its chain, if the operator joins by commit
+	Stamps *Stamps // the commit stamps of the sender's chain; nil unless the operator joins by commit
 
 	to     *Exchange
-	clock  *stopwatch.Task // of the chain
+	clock  *stopwatch.Task // times the sender's chain
 	late   LateFunc
 	owner  []int32 // where the rows of each state partition go: a task, or with an outlet a shard
 	outlet *Outlet // nil if the tasks are all in this shard
-	inputs []Input // those of the operator, and then that of its partials if it has any
+	inputs []Input // the operator's inputs, and then an input for its partials if it can combine
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	rows   [][]int32 // per task or shard, the rows that go there
 	all    []int32   // 0, 1, 2, ...
 	keep   []int32   // rows that are not late
 	drop   []int32   // late rows
-	final  []int32   // those of them that only the floor makes late
+	final  []int32   // the rows in drop that are late only because of Exchange.Floor
 	sent   int64     // the watermark that was sent last
 	times  []int64   // buffer for adjusted event times
 	rising bool      // see KeepRising
-	newest int64     // the highest adjusted time since then
+	newest int64     // the highest adjusted event time since KeepRising
 
 	combining *combining // nil unless the sender combines its rows
 }
 
-// Input takes the rows of one input of the keyed operator.
+// Input is a sender's end of one input of the keyed operator.
 type Input struct {
 	s      *Sender
 	index  int
@@ -163,7 +163,7 @@ func (in *Input) send(b *columnar.Batch) error {
 	return in.sendToTasks(b, 0)
 }
 
-// carried returns what the operator gets of b.
+// carried returns which columns and optional parts of b travel to the operator.
 func (in *Input) carried(b *columnar.Batch) Carry {
 	op := in.s.Node.Op
 	return Carry{
@@ -172,7 +172,7 @@ func (in *Input) carried(b *columnar.Batch) Carry {
 	}
 }
 
-// sendToTasks copies the rows of b to the tasks that s.rows names. id becomes Message.ID.
+// sendToTasks copies the rows of b to the inboxes of the tasks, as s.rows assigns them. id becomes Message.ID.
 func (in *Input) sendToTasks(b *columnar.Batch, id int64) error {
 	s, what := in.s, in.carried(b)
 	keys := &s.keys
@@ -204,7 +204,7 @@ func (in *Input) encodeKeys(b *columnar.Batch) {
 	s.encode.Encode(b, in.key, int32(len(s.owner)), &s.keys)
 }
 
-// groupByDestination sets s.rows from s.keys.
+// groupByDestination sets s.rows: for each task or shard, the rows of b whose keys in s.keys it owns.
 func (s *Sender) groupByDestination(b *columnar.Batch) {
 	sel := b.Sel
 	if sel == nil {
@@ -250,15 +250,15 @@ func (s *Sender) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// KeepRising makes monotonicTimes keep the running maximum itself, from a time on. A split needs that once it has had a
-// row that its watermark does not show. Further calls change nothing.
+// KeepRising makes monotonicTimes track the running maximum itself, starting at the event time from. A split needs that
+// once it has had a row whose event time its watermark does not reflect. Further calls change nothing.
 func (s *Sender) KeepRising(from int64) {
 	if !s.rising {
 		s.rising, s.newest = true, from
 	}
 }
 
-// effectiveTimes stamps table changes with the times at which they take effect.
+// effectiveTimes returns b with its event times replaced by the times at which its table changes take effect.
 func (s *Sender) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 	dated := s.Snapshot && s.Node.Op.Dated
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
@@ -289,7 +289,7 @@ func (s *Sender) Watermark(t int64) error {
 	return s.Broadcast(Message{Kind: WatermarkKind, Watermark: t})
 }
 
-// Barrier ends the epoch. loaded says that the sender has delivered what its sources held at the start.
+// Barrier ends the sender's epoch. loaded is set once the sender has delivered all that its sources held at the start.
 func (s *Sender) Barrier(loaded bool) error {
 	if s.combining != nil {
 		if err := s.endCombining(); err != nil {

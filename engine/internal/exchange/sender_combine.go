@@ -12,71 +12,76 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file pre-aggregates rows in the sender, like Flink's local aggregation. A partial is a row that holds a
+// combiner's partial aggregate for one key. It is sent in place of the rows that it sums up.
+
 const (
 	// combinerBytes is the size at which a combiner is flushed and dropped. It holds about 100 000 small groups.
 	combinerBytes = 16 << 20
-	// partialBytes is the most that counts as one partial. A sketch or a set costs as much as many counts.
+	// partialBytes is the size that counts as one sent row when the gain of combining is measured. A large partial, such
+	// as a sketch or a set, counts as many rows.
 	partialBytes = 64
 	// combinedBatchRows is the smallest batch that is worth a flush of its own.
 	combinedBatchRows = 64
 )
 
-// payoff says when combining is worth its cost.
+// payoff sets when combining is worth its cost.
 type payoff struct {
-	// reduction is the factor by which the rows must become fewer.
+	// reduction is the least factor by which combining must reduce the number of rows.
 	reduction int
-	// bypass is how many rows travel as they are for each row that was combined with less reduction. So trying
-	// costs a few percent at most, and a key that turns hot is still noticed.
+	// bypass is how many rows are sent uncombined for each row that was combined with too little reduction. So the
+	// attempts cost a few percent at most, and a key that turns hot is still noticed.
 	bypass int
 }
 
 var (
 	betweenShards = payoff{reduction: 2, bypass: 16}
-	withinShard   = payoff{reduction: 8, bypass: 64} // a row costs only a copy
+	withinShard   = payoff{reduction: 8, bypass: 64} // within a shard, sending a row costs only a copy
 )
 
-// Combiners reduces the rows that the chains of one shard send over one hop; see operators.Combining.
-// The chains share them: each borrows one for a batch, and there are only as many as have been in use at once.
+// Combiners reduces the rows that the chains of one shard send over one hop; see operators.Combining. The chains share
+// the combiners: a chain borrows one for a batch, and there are only as many combiners as have been in use at once.
 //
-// If the tasks are all in this shard, the aim is to take work off one that falls behind. A chain flushes its
-// combiner after each batch, so no watermark waits for it.
+// If the tasks are all in this shard, the aim is to take work off a task that falls behind. A chain flushes its combiner
+// after each batch, so no watermark waits for the combiner.
 //
 // Between shards the aim is to send less. Watermarks travel only with the barrier, so combiners keep the rows
 // of a whole epoch:
 //
 //  1. A chain adds rows only after the previous epoch has committed.
-//  2. Of the chains that have added rows in an epoch, the last to reach the barrier flushes all combiners.
+//  2. Among the chains that have added rows in an epoch, the last to reach the barrier flushes all combiners.
 type Combiners struct {
 	guard func(func() error) error
 	off   *atomic.Bool
-	// slots bounds the combiners within a shard, where a chain holds one while it waits for a full inbox.
+	// slots is a semaphore that bounds the combiners in use within a shard, where a chain holds its combiner while it
+	// waits for a full inbox.
 	slots chan struct{}
 
 	mu     sync.Mutex
-	idle   []*combiner // the last one was used last
+	idle   []*combiner // combiners that no chain has borrowed; the most recently used is last
 	adding int         // chains that have added rows and not reached the barrier
-	bypass int         // rows to send as they are before the next try
+	bypass int         // rows to send uncombined before the next attempt
 }
 
 type combiner struct {
 	operators.Combiner
 	scratch *statestore.View
-	// Since the last flush: the rows that it was offered, and the rows and partials that were sent for them.
+	// Since the last flush: the rows that the combiner was offered, and the rows and partials that were sent for them.
 	offered, sent int
 }
 
 func (c *combiner) full() bool { return c.scratch.MemoryBytes() >= combinerBytes }
 
-// NewCombiners returns combiners that call the operator's code through guard, and rest while off is set.
+// NewCombiners returns combiners that call the operator's code through guard. They combine nothing while off is set.
 func NewCombiners(guard func(func() error) error, off *atomic.Bool) *Combiners {
 	return &Combiners{guard: guard, off: off, slots: make(chan struct{}, 4*runtime.GOMAXPROCS(0))}
 }
 
-// combining is a sender's part in its hop's Combiners.
+// combining is the state that one sender needs to use its hop's Combiners.
 type combining struct {
 	*Combiners
 	admit  func() error
-	joined bool // it is counted in adding
+	joined bool // the sender is counted in Combiners.adding
 
 	offer       columnar.Batch
 	plain, left []int32
@@ -87,8 +92,8 @@ func (s *Sender) CombineWith(all *Combiners, admit func() error) {
 	s.combining = &combining{Combiners: all, admit: admit}
 }
 
-// combineBatch is like send, but sends partials in the place of rows while a task is behind. Tasks that keep up
-// get the rows, so that a few chains do not take on the work of many tasks.
+// combineBatch is like send, but sends partials in place of rows while a task has rows queued. As long as all tasks keep
+// up they get the rows, so that a few chains do not take on the work of many tasks.
 func (in *Input) combineBatch(b *columnar.Batch) error {
 	s, with := in.s, in.s.combining
 	if !hasFewKeys(b, &s.keys) || !slices.ContainsFunc(s.to.Inboxes, (*Inbox).hasQueuedRows) || with.bypasses(b.Len()) {
@@ -111,7 +116,8 @@ func (in *Input) combineBatch(b *columnar.Batch) error {
 	return err
 }
 
-// hasFewKeys estimates whether a batch on its own is worth combining. That costs far less than to try.
+// hasFewKeys estimates from the hashes of its keys whether a single batch is worth combining. The estimate costs far
+// less than an attempt.
 func hasFewKeys(b *columnar.Batch, keys *columnar.Keys) bool {
 	if b.Len() < combinedBatchRows {
 		return false
@@ -149,7 +155,7 @@ func (in *Input) combineInEpoch(b *columnar.Batch) error {
 	return nil
 }
 
-// absorb adds rows of b to c, and sends the others.
+// absorb adds the rows of b to the combiner c, and sends the rows that c cannot take.
 func (in *Input) absorb(c *combiner, b *columnar.Batch) error {
 	s, with := in.s, in.s.combining
 	with.offer = *b
@@ -180,13 +186,14 @@ func (in *Input) absorb(c *combiner, b *columnar.Batch) error {
 	return in.send(b.Select(with.left))
 }
 
-// combinable returns the selection of b that a combiner may absorb, and puts the other rows into left.
+// combinable returns the selection of b that a combiner may absorb, and puts the other rows into s.combining.left.
 func (s *Sender) combinable(b *columnar.Batch) []int32 {
 	with, timed := s.combining, s.Node.Op.Timing != nil && b.EventTime != nil
-	// The operator may reject a row behind the watermark, and must then be able to name it.
+	// The operator may reject a row behind the watermark, and must then be able to report that row, so it is not
+	// combined.
 	unchecked := timed && (b.Before == nil || !s.Node.DecidesLate)
 	newest := int32(-1)
-	if timed && s.Node.Table != nil { // its results have no time, so its task needs that row to know the last window
+	if timed && s.Node.Table != nil { // a table's partials have no event time, so the task needs the newest row to know the last window
 		newest = newestRow(b)
 	}
 	with.left = with.left[:0]
@@ -215,7 +222,8 @@ func newestRow(b *columnar.Batch) int32 {
 	return newest
 }
 
-// endCombining is the sender's barrier. Only the combiners that the epoch has used are kept.
+// endCombining runs at the sender's barrier. If this is the last sender that has added rows, it flushes all combiners,
+// and keeps only the combiners that the epoch has used.
 func (s *Sender) endCombining() error {
 	all := s.combining.leave()
 	if err := s.flush(betweenShards, all...); err != nil {
@@ -225,13 +233,14 @@ func (s *Sender) endCombining() error {
 	return nil
 }
 
-// flush sends the partials of some combiners, and decides whether combining pays.
+// flush sends the partials of the given combiners. If they have reduced the rows too little, it suspends combining for a
+// while.
 func (s *Sender) flush(pays payoff, all ...*combiner) error {
 	partials := &s.inputs[len(s.Node.Inputs)]
 	offered := 0
 	sent := 0
 	for _, c := range all {
-		var unsent error // is not the operator's failure
+		var unsent error // an error of sending, which must not count as the operator's failure
 		err := s.combining.guard(func() error {
 			return c.Flush(func(b *columnar.Batch) error {
 				c.sent += max(b.Rows, preview.Size(b)/partialBytes)
@@ -259,7 +268,7 @@ func (s *Sender) flush(pays payoff, all ...*combiner) error {
 	return nil
 }
 
-// join counts the chain among those that add rows in this epoch.
+// join counts the chain in Combiners.adding, once in each epoch.
 func (with *combining) join() {
 	if with.joined {
 		return
@@ -270,7 +279,8 @@ func (with *combining) join() {
 	with.adding++
 }
 
-// leave returns the combiners that have rows, if no other chain is still adding to them.
+// leave undoes join. If no other chain is still adding rows, it removes all idle combiners and returns the combiners
+// that have rows.
 func (with *combining) leave() (all []*combiner) {
 	if !with.joined {
 		return nil
@@ -284,7 +294,7 @@ func (with *combining) leave() (all []*combiner) {
 	return slices.DeleteFunc(all, func(c *combiner) bool { return c.offered == 0 })
 }
 
-// bypasses reports whether that many rows are to travel as they are.
+// bypasses reports whether the next rows are to be sent uncombined, and counts them against the current bypass.
 func (all *Combiners) bypasses(rows int) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -293,7 +303,7 @@ func (all *Combiners) bypasses(rows int) bool {
 	return resting || all.off.Load()
 }
 
-// borrow returns the combiner that was used last, or an empty one.
+// borrow returns the most recently used idle combiner, or a new empty combiner.
 func (all *Combiners) borrow() *combiner {
 	all.mu.Lock()
 	defer all.mu.Unlock()

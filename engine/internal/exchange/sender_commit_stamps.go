@@ -6,10 +6,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Stamps holds the commit clock's stamps of the rows that pass through a chain; see operators.Plan.ByCommit.
+// Stamps holds, for the rows that pass through a chain, their times on a changefeed's commit clock. A join by commit
+// orders rows by these times; see operators.Plan.ByCommit.
 type Stamps struct {
 	ByRow []int64 // by the index of a row in its batch
-	All   int64   // if ByRow is nil
+	All   int64   // the stamp of every row, if ByRow is nil
 }
 
 var stampColumn = columnar.Column{Name: "= commit", Type: columnar.Type{Kind: columnar.Int64}}

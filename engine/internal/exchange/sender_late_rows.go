@@ -15,11 +15,11 @@ import (
 //  2. At every such operator, Floor < FirstEnd(t). A watermark falls if a new file begins without one, and means
 //     less once lateness is raised or an operator is put in front. What was closed by then has no state left.
 //
-// For the splits and the pipeline that have set the floor, the first rule implies the second. So their results
-// do not depend on when an execution begins.
+// While the splits and the pipeline are the same as when Exchange.Floor was set, the first rule implies the second. So
+// results then do not depend on when an execution begins.
 
-// LateFunc takes the rows of an input that are not sent because they are late. final lists, in the same order, those
-// that only the floor makes late; b.Before holds the floor for them.
+// LateFunc receives the rows of an input that are not sent because they are late. final lists, in the same order, the
+// rows that are late only because of Exchange.Floor. b.Before holds the floor for those rows.
 type LateFunc func(input int, b *columnar.Batch, rows, final []int32) error
 
 // IsLate reports whether a row of an event time is late behind a watermark.
@@ -27,8 +27,8 @@ func IsLate(timing *operators.Timing, eventTime, watermark int64) bool {
 	return watermark >= eventtime.Add(timing.FirstEnd(eventTime), timing.Lateness)
 }
 
-// IsFinal reports whether a row of an event time belongs to a result that is final. A window that was widened
-// since reaches across the floor, and takes all its rows.
+// IsFinal reports whether a row with this event time belongs to a result that was final when the execution began. A
+// window that has been widened since then reaches across Floor, and accepts all its rows.
 func (x *Exchange) IsFinal(eventTime int64) bool {
 	return eventTime < x.Floor && x.node.Op.Timing.FirstEnd(eventTime) <= x.Floor
 }

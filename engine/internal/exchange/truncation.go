@@ -7,11 +7,11 @@ import (
 	"github.com/millrace/millrace/internal/reread"
 )
 
-// Truncation asks tasks to empty a table, and tells its sender when all of them have.
+// Truncation asks tasks to empty a table, and lets its sender wait until all tasks have done so.
 type Truncation struct {
 	At    int64        // the event time at which it takes effect
-	Stamp int64        // the same on the commit clock
-	Step  *reread.Step // if set, it replaces rows instead
+	Stamp int64        // the time at which it takes effect on the commit clock; see Stamps
+	Step  *reread.Step // if set, the tasks replace some rows instead of emptying the table
 	left  atomic.Int64
 	done  chan struct{}
 }
@@ -34,19 +34,19 @@ func (t *Truncation) TimeFor(n *dsl.Node) int64 {
 // Truncate sends t to every task.
 func (s *Sender) Truncate(t *Truncation) error {
 	if s.outlet != nil {
-		t.left.Add(1) // the shard finishes it once all shards have
+		t.left.Add(1) // the shard calls Finish once all shards have truncated
 	} else {
 		t.left.Add(int64(len(s.to.Inboxes)))
 	}
 	return s.Broadcast(Message{Kind: TruncateKind, Truncation: t})
 }
 
-// Finish reports that one party has done its part.
+// Finish reports that a task, a shard or the sender has done its part.
 func (t *Truncation) Finish() {
 	if t.left.Add(-1) == 0 {
 		close(t.done)
 	}
 }
 
-// Done is closed once all parties have finished.
+// Done returns a channel that is closed once all expected calls of Finish have been made.
 func (t *Truncation) Done() <-chan struct{} { return t.done }

@@ -40,7 +40,7 @@ const (
 
 // Carry selects what travels with the rows. Event times, retractions, unchanged cells and traces always do.
 type Carry struct {
-	Columns           []bool // nil means all that the batch has
+	Columns           []bool // by column; nil means all columns that the batch has
 	Positions, Before bool
 }
 

@@ -28,7 +28,7 @@ type Decoder struct {
 	cells   columnar.Cells
 	pos     columnar.Positions
 	from    []columnar.Origin
-	origins []columnar.Origin // of the message, by number
+	origins []columnar.Origin // the origins of the current message, by number
 	traces  columnar.Traces
 	names   map[string]string
 }
@@ -227,7 +227,7 @@ func (r *wireReader) string() []byte { return r.bytes(int(r.upTo(math.MaxInt32))
 // deltas reads n values into the memory of into.
 func (r *wireReader) deltas(into []int64, n int) []int64 {
 	src, last := r.rest, int64(0)
-	if n > len(src) { // each takes a byte
+	if n > len(src) { // each value takes at least a byte
 		r.fail(errTruncated)
 		return into
 	}

@@ -1,5 +1,9 @@
-// Package intake runs the receivers of sources that cannot seek, and keeps their topics; see
-// connectors.IntakePlan. It does not read those topics, and takes no part in any epoch.
+// Package intake runs the receivers of sources that cannot seek, such as `mqtt` and `http_server`; see
+// connectors.IntakePlan. A receiver is the connector's Receive function. It appends what arrives to an internal topic,
+// the intake, which the pipeline then reads like any other topic.
+//
+// The package writes and trims the intakes. It does not feed their records to the pipeline, and takes no part in any
+// epoch.
 package intake
 
 import (
@@ -19,7 +23,7 @@ import (
 )
 
 const (
-	// The last epoch is looked up this often, and as often as shortestLook allows while an append waits.
+	// The last epoch is read every refreshEvery. While an append waits, it is read as often as minRefreshGap allows.
 	refreshEvery   = time.Second
 	minRefreshGap  = 50 * time.Millisecond
 	refreshTimeout = 10 * time.Second
@@ -39,7 +43,8 @@ type Options struct {
 	AtLeastOnce bool   // the log has no transactions, so nothing fences a receiver
 	// Running returns the intakes that the last committed epoch has, whichever worker has committed it.
 	Running func(context.Context) (map[*dsl.Node]plan.Intake, error)
-	// AwaitLeadership waits until the worker is the active one. Its result is done when that ends.
+	// AwaitLeadership waits until this worker is the active worker. The returned context is done when that leadership
+	// ends.
 	AwaitLeadership func(context.Context) (context.Context, error)
 	// Connector returns the environment of a source, with connectors.Ownership.
 	Connector func(*dsl.Node) connectors.Env
@@ -51,25 +56,25 @@ type Options struct {
 
 // Set is the intakes of one worker.
 //
-// A worker that stands by takes requests too, and may run another version than the active one. So all
-// that a Set knows of the pipeline comes from the last epoch in the log: which intakes exist, what they are
-// called, and how far they were read.
+// A worker that stands by takes requests too, and may run another version than the active worker. So all that a Set
+// knows of the pipeline comes from the last epoch in the log: which intakes exist, what they are called, and how far
+// they were read.
 //
 //  1. A record is acknowledged only once it is durable, and only if a recent epoch has its intake.
 //  2. A source with one owner appends in transactions, under an ID that it initializes after Confirm
-//     and before it reads the cursor. So a replaced worker cannot put old values after new ones.
+//     and before it reads the cursor. So a replaced worker cannot put old values after new values.
 //  3. Trimming keeps every unread record, and the last cursor.
 type Set struct {
 	Options
 	queues      map[*dsl.Node]*queue
-	wantRefresh wait.Signal             // asks for a look at the last epoch
+	wantRefresh wait.Signal             // asks keepRefreshing to read the last epoch now
 	fail        context.CancelCauseFunc // ends the receivers of the current run
 }
 
 // failure is the error with which a receiver has ended the run.
 type failure struct{ error }
 
-// New returns the intakes of a plan, of which there may be none.
+// New returns a Set for the intakes of a plan. The plan need not have any.
 func New(o Options) *Set {
 	s := &Set{Options: o, queues: map[*dsl.Node]*queue{}, wantRefresh: wait.NewSignal()}
 	for _, n := range o.Plan.Intakes() {
@@ -78,7 +83,8 @@ func New(o Options) *Set {
 	return s
 }
 
-// Extend adds to a connector's environment what the reader of its intake needs, if it has one.
+// Extend adds to a source's environment what the reader of its intake needs. For a node without an intake it returns
+// env.
 func (s *Set) Extend(n *dsl.Node, env connectors.Env) connectors.Env {
 	if q := s.queues[n]; q != nil {
 		return env.WithService(connector.IntakeReading(q))
@@ -86,10 +92,10 @@ func (s *Set) Extend(n *dsl.Node, env connectors.Env) connectors.Env {
 	return env
 }
 
-// Start starts the receivers, of which some wait until the worker is the active one.
+// Start starts the receivers. A receiver with one owner waits until this worker is the active worker.
 //
-// The worker should stop once ctx is done or a receiver has failed, but first read what it has
-// acknowledged: the result is done only then. finish ends all goroutines, and returns a receiver's failure.
+// The worker should stop once ctx is done or a receiver has failed, but it must first read the records that it has
+// acknowledged. The context stop is done only after that. finish ends all goroutines, and returns a receiver's failure.
 func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() error) {
 	if len(s.queues) == 0 {
 		return ctx, func() error { return nil }
@@ -114,7 +120,7 @@ func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() er
 	})
 	return stop, func() error {
 		s.fail(nil)
-		receivers.Wait() // the requests in progress need follow
+		receivers.Wait() // the requests in progress need keepRefreshing
 		stopped()
 		all.Wait()
 		f, _ := errors.AsType[failure](context.Cause(ctx))
@@ -122,7 +128,8 @@ func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() er
 	}
 }
 
-// runWhileLeading runs, during each leadership, what only the active worker does. It reports whether ctx has ended during a leadership.
+// runWhileLeading runs the trimming and the receivers with one owner, whenever this worker is the active worker. It
+// reports whether ctx has ended during such a leadership.
 func (s *Set) runWhileLeading(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		leadership, err := s.AwaitLeadership(ctx)
@@ -141,7 +148,8 @@ func (s *Set) runWhileLeading(ctx context.Context) bool {
 	return true
 }
 
-// keepReceiving calls receive until ctx ends, the source has no more to receive, or its setup is wrong.
+// keepReceiving calls receive, and retries it after transient errors. It stops calling when ctx ends, the source has
+// nothing more to receive, or the source fails permanently.
 func (s *Set) keepReceiving(ctx context.Context, q *queue, receive func(context.Context, *queue, connectors.Env) error) {
 	env := s.Connector(q.node)
 	h := &health{Health: env.Health(), connected: &q.connected, forget: func() { s.ForgetOutage(q.node) }}
@@ -166,11 +174,11 @@ func (s *Set) keepReceiving(ctx context.Context, q *queue, receive func(context.
 	}
 }
 
-// keepRefreshing keeps the queues up to date until ctx ends.
+// keepRefreshing updates the queues from the last committed epoch until ctx ends.
 func (s *Set) keepRefreshing(ctx context.Context) {
 	for wait.For(ctx, minRefreshGap) == nil {
 		if err := s.refreshQueues(ctx); err != nil && ctx.Err() == nil {
-			s.Logger.Debug("could not look at the intakes", "error", err) // appends fail too, and show that
+			s.Logger.Debug("could not look at the intakes", "error", err) // appends fail too, and show the outage
 		}
 		select {
 		case <-time.After(refreshEvery):

@@ -20,9 +20,10 @@ import (
 
 const (
 	defaultMaxBacklog = 1 << 30
-	// sampleRecords is how many records give the mean size of those that this worker has not written.
+	// sampleRecords is how many records are sampled to estimate the mean size of the records that this worker has not
+	// written.
 	sampleRecords = 256
-	// appendTimeout is how long an append waits before that is an outage.
+	// appendTimeout is how long an append waits before the wait counts as an outage.
 	appendTimeout = 5 * time.Second
 	// staleAfter is the age at which a view no longer shows that the running version has the source, as
 	// on a worker that was frozen.
@@ -50,19 +51,20 @@ type queue struct {
 	mu      sync.Mutex // guards the rest
 	now     view
 	changed chan struct{} // closed by each update
-	appends []span        // unread ones of this worker, merged between two updates
-	merging bool          // the last of them is since the last update
+	appends []span        // this worker's unread appends; all appends between two updates share one span
+	merging bool          // the last span began after the last update, so appended extends it
 }
 
-// view is the state of an intake. Its Topic is empty if the running version lacks it.
+// view is a snapshot of an intake's state. Its Topic is empty if the running version of the pipeline lacks the intake.
 type view struct {
 	plan.Intake
-	seen    time.Time // when the last epoch was looked up
+	seen    time.Time // when the last epoch was read
 	backlog int64     // bytes
 	written int64     // the offset after this worker's last record
 }
 
-// span is some offsets before end, and the bytes of their records.
+// span is the size of one or more appends: the offset after them, how many offsets they take, and the bytes of their
+// records.
 type span struct{ end, offsets, bytes int64 }
 
 func newQueue(n *dsl.Node, p *plan.Plan, c *client.Client, hurry wait.Signal) *queue {
@@ -81,7 +83,7 @@ func (q *queue) view() view {
 	return q.now
 }
 
-// await returns the first view that is ready, or the last one if ctx ends.
+// await returns the first view that is ready, or the latest view if ctx ends.
 func (q *queue) await(ctx context.Context, ready func(view) bool) (view, error) {
 	for {
 		q.mu.Lock()
@@ -99,7 +101,7 @@ func (q *queue) await(ctx context.Context, ready func(view) bool) (view, error) 
 	}
 }
 
-// awaitRoom waits until records may be appended. If ctx ends first, it returns what is in the way.
+// awaitRoom waits until records may be appended. If ctx ends first, it returns the reason why they may not.
 func (q *queue) awaitRoom(ctx context.Context) (topic string, obstacle error) {
 	at, _ := q.await(ctx, func(v view) bool {
 		obstacle = q.obstacle(v)
@@ -133,7 +135,7 @@ func (q *queue) appended(s span) {
 	*last = span{s.end, last.offsets + s.offsets, last.bytes + s.bytes}
 }
 
-// update takes over what an epoch has recorded, and measures the backlog.
+// update stores what the last epoch has recorded of the intake, measures the backlog, and wakes the callers of await.
 func (q *queue) update(ctx context.Context, at plan.Intake, seen time.Time) error {
 	unread, mean, err := q.measure(ctx, at)
 	if err != nil {

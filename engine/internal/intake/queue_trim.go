@@ -13,8 +13,8 @@ const trimEvery = time.Minute
 
 // trim deletes the records that were read and are older than Keep, until ctx ends.
 //
-// It goes only by epochs of this leadership. If the user has rewound the offsets, the epoch before
-// them has read records that are now unread.
+// It uses only epochs that were committed during this leadership. If the user has rewound the offsets, an earlier epoch
+// counts records as read that are now unread.
 func (s *Set) trim(ctx context.Context, q *queue) {
 	if confirm(ctx, s.Connector(q.node)) != nil {
 		<-ctx.Done()

@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/ownership"
 )
 
-// health passes a receiver's reports on, and notes for its reader whether it is connected.
+// health passes a receiver's health reports on, and records whether the receiver is connected, for the reader of its
+// intake.
 type health struct {
 	connectors.Health
 	connected *atomic.Bool

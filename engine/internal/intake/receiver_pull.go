@@ -17,14 +17,15 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// stopGrace is how long an append that has begun may take after its receiver was asked to end. Without
-// it, every clean stop could leave records that are stored but not acknowledged, and so come again.
+// stopGrace is how long an append that has begun may take after its receiver was asked to end. Without that time, every
+// clean stop could leave records that are stored but not acknowledged, and so come again.
 const stopGrace = 2 * time.Second
 
 // firstWindow is how many offsets before the end the search for a cursor begins.
 const firstWindow = 8
 
-// puller is the connectors.Intake of a source with one owner. Each append is a transaction that ends with the cursor.
+// puller is the connectors.Intake of a source with one owner: only the active worker receives. Each append is a
+// transaction whose last record is the cursor, the position from which the connector resumes.
 type puller struct {
 	*queue
 	health connectors.Health
@@ -32,7 +33,7 @@ type puller struct {
 	commit func(context.Context) error
 	cursor []byte
 
-	storing wait.Lock // a connector may leave an append behind when Receive returns
+	storing wait.Lock // held during store; an append may still be running when Receive returns
 }
 
 func (p *puller) close() {
@@ -63,7 +64,8 @@ func confirm(ctx context.Context, env connectors.Env) error {
 	return owner.Confirm(ctx)
 }
 
-// fence gives p a producer, also if it fails.
+// fence gives p a producer, and fences earlier producers of the intake unless the log has no transactions. p has the
+// producer even after an error.
 func (s *Set) fence(ctx context.Context, p *puller) error {
 	if s.AtLeastOnce {
 		plain := s.Client.NewProducer(client.ProducerOptions{})
@@ -108,7 +110,8 @@ func (p *puller) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	return nil
 }
 
-// awaitRoomOrReport waits for room. A long wait is shown as an outage, since the other side may drop what it cannot queue.
+// awaitRoomOrReport waits until records may be appended. A long wait is shown as an outage, since the external system
+// may drop what it cannot queue.
 func (p *puller) awaitRoomOrReport(ctx context.Context) error {
 	briefly, cancel := context.WithTimeout(ctx, appendTimeout)
 	defer cancel()
@@ -146,11 +149,12 @@ func (p *puller) store(ctx context.Context, records []connectors.IntakeRecord, c
 	return p.commit(ctx)
 }
 
-// cursorPrefix begins a stored cursor, so that a source whose verb was changed ignores it.
+// cursorPrefix returns the prefix of a stored cursor. It holds the connector's type, so that a source whose type was
+// changed ignores the cursor.
 func (q *queue) cursorPrefix() []byte { return []byte(q.node.Verb + ":") }
 
-// lastCursor returns the last committed cursor and its offset, or else nil and the end. It searches
-// backwards in growing steps, since aborted records may follow it.
+// lastCursor returns the last committed cursor and its offset, or else nil and the end offset. It searches backwards in
+// growing steps, since aborted records may follow the cursor.
 func (q *queue) lastCursor(ctx context.Context, topic string, until client.OffsetSpec) (cursor []byte, offset int64, err error) {
 	start, end, err := extent(ctx, q.client, topic, until)
 	offset = end

@@ -14,22 +14,22 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// batchOverhead exceeds the header of a batch.
+// batchOverhead is an upper bound on the bytes of a record batch's header.
 const batchOverhead = 128
 
 // pusher is the connectors.Intake of a source that receives on every worker.
 //
-// A flush for each request would cost each a round trip to the disks, one after the other. Instead one
-// goroutine writes all requests that wait as one batch, which also stores each of them whole or not at all.
+// A flush for each request would cost each request a round trip to the disks, one after the other. Instead one goroutine
+// writes all requests that wait as one batch, which also stores each request whole or not at all.
 type pusher struct {
 	*queue
 	health   connectors.Health
 	requests chan *request
 	failed   atomic.Bool // an append has reported an outage
 
-	// These belong to the goroutine of write:
+	// The goroutine that runs write owns the fields below.
 	out      *encoder // nil before the first batch and after a failure
-	maxBytes int64    // of a batch
+	maxBytes int64    // the most bytes of records in a batch
 }
 
 // request is one call of Append.
@@ -65,7 +65,7 @@ func (p *pusher) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	if err == nil || errors.Is(err, connectors.ErrRecordRefused) {
 		return err
 	}
-	if ctx.Err() == nil && !errors.Is(err, errNotRunning) { // those are no outages of this worker
+	if ctx.Err() == nil && !errors.Is(err, errNotRunning) { // a cancelled request or an absent source is no outage of this worker
 		p.health.Outage(err)
 		p.failed.Store(true)
 	}
@@ -107,7 +107,8 @@ func (p *pusher) write(ctx context.Context) {
 	}
 }
 
-// writeBatch answers a request and those that wait behind it. It returns the first that did not fit, if any.
+// writeBatch answers a request and the requests that wait behind it. It returns the first request that did not fit, if
+// any.
 func (p *pusher) writeBatch(ctx context.Context, first *request) (rest *request) {
 	ctx, cancel := context.WithTimeout(ctx, appendTimeout)
 	defer cancel()
@@ -183,7 +184,7 @@ func (p *pusher) openProducer(ctx context.Context, topic string) error {
 		return err
 	}
 	limit := connector.IntakeMaxBatchBytes
-	if n, err := strconv.Atoi(configs["max.message.bytes"]); err == nil { // some clusters do not let us set it
+	if n, err := strconv.Atoi(configs["max.message.bytes"]); err == nil { // the limit may be lower on a cluster that does not let the pipeline set it
 		limit = min(limit, n)
 	}
 	p.out, p.maxBytes = &encoder{producer: p.client.NewProducer(client.ProducerOptions{BatchBytes: limit}), topic: topic}, int64(limit-batchOverhead)

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// The most that a batch adds to a record, and to each of its headers.
+	// The most bytes that a record batch adds to a record, and to each of the record's headers.
 	recordOverhead = 32
 	headerOverhead = 10
 	// scanBytes is the size of a scan's fetches.
 	scanBytes = 64 << 10
-	// shownBytes is how much of a record that the topic refuses its error row has.
+	// shownBytes is how much of an oversized record is kept for its error row.
 	shownBytes = 1 << 10
 )
 
@@ -38,7 +38,7 @@ type encoder struct {
 	headers []client.Header
 }
 
-// add appends records. One that is too large for the topic becomes an error row.
+// add appends records. A record that is too large for the topic becomes an error row.
 func (e *encoder) add(records []connectors.IntakeRecord) error {
 	now := time.Now().UnixMilli()
 	for i := range records {
@@ -73,7 +73,7 @@ func (e *encoder) addOne(r *connectors.IntakeRecord, timestampMs int64) error {
 // end returns the offset after the last record that the log has acknowledged.
 func (e *encoder) end() int64 { return e.Written(client.TopicPartition{Topic: e.topic}) }
 
-// sizeOf returns the most that rows take in a batch.
+// sizeOf returns the most bytes that records take in a batch.
 func sizeOf(records []connectors.IntakeRecord) (size int64) {
 	for i := range records {
 		r := &records[i]

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// interval is the time between measurements. For a topic each costs one request per broker.
+	// interval is the time between measurements. For a topic, each measurement costs one request per broker.
 	interval = time.Second
 	// timeout is how long a source may take to answer before its lag becomes unknown.
 	timeout = 5 * time.Second
@@ -45,7 +45,7 @@ type Meter struct {
 
 	mu      sync.Mutex
 	splits  map[connectors.Split]Progress // nil while this worker does not read the source
-	tracked time.Time                     // since when it does; replaces an unknown Progress.Time
+	tracked time.Time                     // since when this worker reads the source; replaces an unknown Progress.Time
 	known   bool
 	rows    int64
 	age     time.Duration
@@ -57,7 +57,7 @@ func NewMeter(source connectors.LagReporter) *Meter {
 	return &Meter{source: source, wake: wait.NewSignal(), asking: make(chan struct{}, 1)}
 }
 
-// Replace changes the source; nil is none. The old one is not used after it returns.
+// Replace changes the source, or with nil removes it. The old source is not used after Replace returns.
 func (m *Meter) Replace(source connectors.LagReporter) {
 	m.asking <- struct{}{}
 	defer func() { <-m.asking }()
@@ -84,7 +84,7 @@ func (m *Meter) Track(splits map[connectors.Split]Progress) {
 // It calls outage with the cause while the source keeps failing, and with nil whenever it answers.
 func (m *Meter) Run(ctx context.Context, outage func(cause error)) {
 	defer m.Track(nil)
-	var failing time.Time // since when
+	var failing time.Time // since when the measurements have been failing
 	for {
 		select {
 		case <-ctx.Done():

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// The kinds of loss that the engine reports. Operators and connectors name their own.
+// The kinds of loss that the engine reports. Operators and connectors define further kinds.
 const (
 	LossLate   = "late"   // late rows that no sink reads
 	LossFailed = "failed" // failed rows that a policy drops
@@ -20,22 +20,24 @@ const (
 	LossInTransit = "in_transit"
 	// LossBackfill is the rows that fail in a backfill, and have no dead letter.
 	LossBackfill = "replay"
-	// LossIncomplete is the earlier rows that an operator's state or a table's sink lacks. It lasts until they are computed again.
+	// LossIncomplete is the earlier rows that an operator's state or a table's sink lacks. The loss lasts until those
+	// rows are computed again.
 	LossIncomplete = "incomplete"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them, or rows came after their keys could expire.
 	LossLateKept = "late_kept"
-	// LossClock is a warning too, but the status shows it while it lasts: the time of arrival is ahead of the clock.
+	// LossClock is a warning that a source's time of arrival is ahead of the machine's clock. Unlike LossLateKept, the
+	// status shows it while it lasts.
 	LossClock = "clock"
 )
 
 const (
-	// toleratedShare of a node's rows can be late or fail before that is serious, as in docs/prometheus/alerts.yml.
-	// The share is taken over one or two shareWindows.
+	// toleratedShare is the share of a node's rows that can be late or fail before the loss counts as serious, as in
+	// docs/prometheus/alerts.yml. The share is measured over the current shareWindow and the previous one.
 	toleratedShare = 0.01
 	shareWindow    = 5 * time.Minute
-	// textOutranks is how long after a loss its text can outrank that of a later one.
+	// textOutranks is how long after a loss its text is kept in preference to a later text with a lower Lost.Blamed.
 	textOutranks = time.Hour
-	// maxLossWarnings bounds the warnings about losses of one run.
+	// maxLossWarnings bounds the warnings about losses that one run logs.
 	maxLossWarnings = 1000
 )
 
@@ -46,13 +48,15 @@ type Loss struct {
 	Kind     string   `json:"kind"` // a fixed name, such as "late"
 	// Rows counts a row once, however many branches lose it. It leaves out losses of an unknown size, so it can be 0.
 	Rows int64 `json:"rows"`
-	// Provisional is the part of Rows that was lost only because bounded input ended. The next run decides anew.
+	// Provisional is the part of Rows that was lost only because bounded input ended. The next run evaluates those rows
+	// again.
 	Provisional int64 `json:"provisional,omitzero"`
-	// Text says why and what to do, with secrets hidden.
+	// Text explains why the rows were lost and what to do, with secrets hidden.
 	Text  string    `json:"text"`
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
-	// Serious is Last, except for late and failed rows: it is zero unless they were over 1 % of the recent rows then.
+	// Serious is when the loss was last serious. It equals Last, except for late and failed rows: for them it is zero
+	// unless they were over 1 % of the node's recent rows.
 	Serious time.Time `json:"serious,omitzero"`
 	// Oldest is the earliest event time of late rows, or zero if that is unknown.
 	Oldest time.Time `json:"oldest,omitzero"`
@@ -76,7 +80,7 @@ func (l Loss) String() string {
 	return fmt.Sprintf("%s %s lost %s: %s", l.NodeKind, l.Node, rows, l.Text)
 }
 
-// SumLosses returns a new list with one entry for each node and kind, in that order.
+// SumLosses merges lists into a new list with one entry for each node and kind of loss, sorted by node and then by kind.
 func SumLosses(lists ...[]Loss) (sum []Loss) {
 	all := slices.Concat(lists...)
 	compare := func(a, b Loss) int {
@@ -97,16 +101,17 @@ func SumLosses(lists ...[]Loss) (sum []Loss) {
 	return sum
 }
 
-// Lost is rows that a node has just lost.
+// Lost describes rows that a node has just lost. The totals are kept in a Loss.
 type Lost struct {
 	Node *dsl.Node
 	Kind string
 	Rows int64
 	Text string
-	// Blamed is how many rows the text traces to one cause. Such a text outranks those with fewer, and is
-	// logged even if the loss has been named before.
+	// Blamed is how many rows Text attributes to one specific cause. The text is kept in preference to texts with a
+	// lower Blamed, and is logged even if the loss has already been logged without a cause.
 	Blamed int64
-	// Paused is set if that cause is a pause of the input. Its text replaces any other, and is logged besides.
+	// Paused is set if the blamed cause is a pause of the input. Text then replaces any other text, and gets a warning
+	// of its own.
 	Paused bool
 	Oldest time.Time // see Loss
 }
@@ -118,11 +123,11 @@ type lossKey struct {
 
 // lossBook holds the losses of a worker's run.
 //
-// A warning for each batch would flood the log, and a counter alone is not seen. So each loss is named once: at
-// the end of a bounded run, with its total, and otherwise when it begins. The status topic keeps the totals.
+// A warning for each batch would flood the log, and a counter alone is not seen. So each loss is logged once: at the end
+// of a bounded run, with its total, and otherwise when it begins. The status topic keeps the totals.
 //
-//  1. A loss within an epoch counts when that commits, so a row that is read again counts once.
-//  2. Failed rows are named only if serious, since their policy asks to drop them.
+//  1. A loss within an epoch counts when the epoch commits, so a row that is read again counts once.
+//  2. Failed rows are logged only if serious, since their policy asks to drop them.
 type lossBook struct {
 	mu       sync.Mutex
 	entries  map[lossKey]*lossEntry
@@ -136,28 +141,29 @@ type lossEntry struct {
 	paused bool
 }
 
-// lossWarning identifies a warning.
+// lossWarning identifies a warning about a loss, so that the warning is logged only once.
 type lossWarning struct {
 	lossKey
 	blames bool
 	paused bool
-	text   string // of a loss outside epochs, each of which is an event of its own
+	text   string // set only for a loss outside epochs, where each distinct text is logged
 }
 
-// shardLosses is what one shard knows of its losses besides.
+// shardLosses is one shard's working state for losses: the losses that have not committed yet, and the counts from which
+// the share of late and failed rows is computed. The totals are in the worker's lossBook.
 type shardLosses struct {
 	mu      sync.Mutex
-	open    []Lost            // of the open epoch
+	open    []Lost            // the losses of the open epoch
 	counted map[lossKey]int64 // the operators' own counters, as of the last epoch
 
-	// The shares are taken over the present window and the one before.
+	// The shares are measured over the current window and the previous one.
 	windowBegan time.Time
-	inBefore    map[*dsl.Node][2]int64 // a node's In when each began
+	inBefore    map[*dsl.Node][2]int64 // Node.In at the start of the previous window, and of the current one
 	recent      map[lossKey][2]int64
-	in          map[*dsl.Node]int64 // as of the last epoch
+	in          map[*dsl.Node]int64 // Node.In as of the last epoch
 }
 
-// Lose reports rows that are lost whatever becomes of the open epoch, or with rows 0 an unknown number. Each
+// Lose reports rows that are lost whether or not the open epoch commits. If rows is 0, their number is unknown. Each
 // distinct text is logged at once.
 func (p *Progress) Lose(n *dsl.Node, kind string, rows int64, text string) {
 	b := &p.losses
@@ -177,7 +183,8 @@ func (p *Progress) LoseInEpoch(l Lost) {
 	p.lost.open = append(p.lost.open, l)
 }
 
-// CommitLosses counts the losses of an epoch that has succeeded. provisional is set if it is part of an end-of-input flush.
+// CommitLosses adds the losses of an epoch that has succeeded to the totals. provisional is set if the epoch is part of
+// an end-of-input flush.
 func (p *Progress) CommitLosses(provisional bool) {
 	s := &p.lost
 	b := &p.losses
@@ -212,7 +219,8 @@ func (p *Progress) discardLosses() {
 	p.drainEpochLosses()
 }
 
-// drainEpochLosses returns and forgets what chains have reported and operators have counted since the last call.
+// drainEpochLosses returns and forgets the losses that chains have reported and operators have counted since the last
+// call.
 func (p *Progress) drainEpochLosses() []Lost {
 	s := &p.lost
 	lost := s.open
@@ -229,8 +237,8 @@ func (p *Progress) drainEpochLosses() []Lost {
 	return lost
 }
 
-// advanceWindow begins a new window if that is due, and reports whether rows have come since the last call.
-// Without rows the verdicts stand.
+// advanceWindow begins a new shareWindow if one is due, and reports whether any node has received rows since the last
+// call. Without rows the window does not advance, so a serious loss stays serious.
 func (p *Progress) advanceWindow(now time.Time) (read bool) {
 	s := &p.lost
 	for n, st := range p.stats {
@@ -254,12 +262,13 @@ func (p *Progress) advanceWindow(now time.Time) (read bool) {
 	return read
 }
 
-// markSeriousLosses sets Serious for the late and failed rows of the recent windows.
+// markSeriousLosses sets Loss.Serious for late and failed rows that exceed toleratedShare in the last two windows, and
+// clears it otherwise.
 func (p *Progress) markSeriousLosses() {
 	s, b := &p.lost, &p.losses
 	for key, rows := range s.recent {
 		e, serious := b.entries[key], time.Time{}
-		if e == nil { // a rewind has ended it
+		if e == nil { // a rewind has ended the loss
 			delete(s.recent, key)
 			continue
 		}
@@ -273,14 +282,14 @@ func (p *Progress) markSeriousLosses() {
 	}
 }
 
-// addLoss adds to the totals. The caller holds the addLoss's lock.
+// addLoss adds l to the worker's totals, and returns the updated entry. The caller holds w.losses.mu.
 func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 	b, key := &w.losses, lossKey{l.Node, l.Kind}
 	e := b.entries[key]
 	if e == nil {
 		e = &lossEntry{Loss: Loss{Node: l.Node.Name, NodeKind: l.Node.Kind, Kind: l.Kind, First: now, Oldest: l.Oldest}}
 		b.entries[key] = e
-		w.Changed.Notify() // so that the status has it before the run can be killed
+		w.Changed.Notify() // so that the status topic has the loss before the run can be killed
 	}
 	if l.Paused || l.Blamed >= e.blamed || now.Sub(e.Last) > textOutranks {
 		e.Text, e.blamed = w.graph.Hide(l.Text), l.Blamed
@@ -295,7 +304,7 @@ func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 	return e
 }
 
-// logNewLosses logs the losses that have not been named. The caller holds the book's lock.
+// logNewLosses logs the losses that have not been logged yet. The caller holds w.losses.mu.
 func (w *worker) logNewLosses() {
 	for _, n := range w.graph.Nodes {
 		var kinds []string
@@ -322,7 +331,7 @@ func (w *worker) logLossOnce(name lossWarning, l Loss) {
 	w.logger.Warn(l.String())
 }
 
-// Losses returns the run's losses, and a number that changes whenever they do.
+// Losses returns the run's losses, and a revision number that changes whenever the losses change.
 func (w *worker) Losses() (all []Loss, revision int64) {
 	b := &w.losses
 	b.mu.Lock()
@@ -335,7 +344,8 @@ func (w *worker) Losses() (all []Loss, revision int64) {
 	return SumLosses(all), b.revision
 }
 
-// NameLosses logs the losses that have waited for the end of the run.
+// NameLosses logs the losses that have not been logged yet. A bounded run logs the losses of its epochs only here, at
+// its end.
 func (w *worker) NameLosses() {
 	w.losses.mu.Lock()
 	defer w.losses.mu.Unlock()

@@ -6,19 +6,20 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// backfillSuffix ends the kind of a loss that a backfill has had.
+// backfillSuffix is appended to the kind of a loss that happened during a backfill.
 const backfillSuffix = "_in_replay"
 
-// NewBackfill returns the progress of a backfill of g, which computes state for this shard. Call its EndBackfill
-// when it has read all.
+// NewBackfill returns the progress of a backfill that runs the graph g to recompute state for this shard. Call
+// EndBackfill on the result when the backfill has read all its input.
 func (p *Progress) NewBackfill(g *dsl.Graph) *Progress {
 	r := NewProgress(g, p.logger)
 	r.backfillOf, r.watchdogs = p, p.watchdogs
 	return r
 }
 
-// EndBackfill adds what a backfill has lost to the losses of its shard, and names it. The kinds are kept apart, since
-// the first reading may have lost the same rows. Failed rows are left to the backfill's owner.
+// EndBackfill adds a backfill's losses to the losses of its shard, and logs them. They get kinds of their own, since the
+// first pass over the input may have lost the same rows. The code that runs the backfill accounts for failed rows
+// itself.
 func (p *Progress) EndBackfill() {
 	p.losses.mu.Lock()
 	defer p.losses.mu.Unlock()

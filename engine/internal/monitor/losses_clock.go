@@ -8,14 +8,16 @@ import (
 )
 
 const (
-	// ClockTolerance is how far the time of arrival can be ahead of the clock without a warning.
+	// ClockTolerance is how far a source's time of arrival can be ahead of the machine's clock without a warning.
 	ClockTolerance = 10 * time.Second
-	// A LossClock is renewed while it lasts, so that it also ends if its worker does.
+	// A LossClock is recorded again every clockRenewal while the fault lasts, and expires after clockExpiry. So it also
+	// disappears from the status if its worker ends.
 	clockRenewal = 20 * time.Second
 	clockExpiry  = 3 * clockRenewal
 )
 
-// NoteArrivalTime warns if the time that a source gives its rows is ahead of the clock.
+// NoteArrivalTime records a LossClock, and warns, if the time of arrival that a source gives its rows is more than
+// ClockTolerance ahead of the machine's clock.
 func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
 	now := time.Now()
 	ahead := at.Sub(now)
@@ -43,5 +45,5 @@ func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
 	}
 }
 
-// Passed reports whether a loss is a LossClock that is no longer renewed.
+// Passed reports whether a loss is a LossClock that has expired, because no worker has renewed it.
 func Passed(l Loss, now time.Time) bool { return l.Kind == LossClock && now.Sub(l.Last) > clockExpiry }

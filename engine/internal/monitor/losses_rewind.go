@@ -9,16 +9,16 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Recount names the nodes that get all their rows again after a rewind. What those have lost so far is either made
-// good, or lost and counted again.
+// Recount names, by kind, the nodes that receive all their rows again after a rewind. The rows that these nodes have
+// lost so far are then either processed, or lost and counted again, so the earlier losses no longer apply.
 type Recount map[dsl.Kind][]string
 
-// AddFrom adds a node that gets only the rows from an event time on again.
+// AddFrom adds a node that receives again only the rows with an event time at or after from.
 func (r Recount) AddFrom(n *dsl.Node, from time.Time) {
 	r[n.Kind] = append(r[n.Kind], n.Name+"@"+from.Format(time.RFC3339Nano))
 }
 
-// Ends reports whether a loss is over. Input that has never reached a source stays lost.
+// Ends reports whether the rewind ends a loss. Input that never reached a source stays lost.
 func (r Recount) Ends(l Loss) bool {
 	ofRowsRead := l.NodeKind == dsl.Operator || l.Kind == LossLate || l.Kind == LossLateKept || l.Kind == LossFailed ||
 		l.Kind == LossBackfill || strings.HasSuffix(l.Kind, backfillSuffix)
@@ -29,7 +29,7 @@ func (r Recount) Ends(l Loss) bool {
 	})
 }
 
-// EndLosses forgets the losses that a rewind has ended. If they happen again, they are named again.
+// EndLosses forgets the losses that a rewind has ended. If they happen again, they are logged again.
 func (w *worker) EndLosses(r Recount) {
 	b := &w.losses
 	b.mu.Lock()

@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The limits on results, in rows. Rendering one takes a microsecond or two, so they cost a busy
-// pipeline well under a hundredth of a core.
+// The limits on sampled results, in rows. Rendering a row takes a microsecond or two, so sampling costs a busy pipeline
+// well under a hundredth of a core.
 const (
 	resultRows      = 5000 // kept per node
 	resultRate      = 1000 // per node and second
@@ -22,18 +22,18 @@ const (
 	floodDivisor    = 10   // results that are incomplete anyway are sampled this much more thinly
 )
 
-// Monitor shows the rows inside a pipeline: those on an edge, recent results, and those that
-// failed or were late. It is safe for concurrent use, also before Run and after Close.
+// Monitor shows the rows inside a pipeline: the rows on an edge, recent results, and rows that failed or were late. It
+// is safe for concurrent use, also before Run and after Close.
 //
-// Sending rows to watchers would tie the pipeline's speed to theirs, and show nothing to one who
-// arrives after a window has closed. Instead tasks copy a rate-limited sample into bounded
+// A watcher is a caller such as the console. Sending rows to watchers would tie the pipeline's speed to theirs, and show
+// nothing to a watcher that arrives after a window has closed. Instead tasks copy a rate-limited sample into bounded
 // buffers, which watchers poll. For taps and results, a row counts once per 512 bytes.
 //
 //  1. A task never waits for a watcher to read, and a second watcher adds nothing to its work.
 //  2. Nothing that a Monitor keeps refers to a batch.
-//  3. Results come only from committed epochs. Taps and rejected rows include aborted ones.
+//  3. Results come only from committed epochs. Taps and rejected rows include aborted epochs.
 //  4. All text has passed through dsl.Graph.Hide.
-//  5. It has the rows of this worker's shards, and none of another worker's.
+//  5. A Monitor has only the rows of this worker's shards.
 //
 // Watchers share the contents of what they get, and must not modify them.
 type Monitor struct {
@@ -46,7 +46,7 @@ type Monitor struct {
 
 // Sample is part of the rows of an edge or a node.
 type Sample struct {
-	// Columns omits those that nothing reads, which the pipeline need not decode or carry.
+	// Columns omits the columns that nothing reads, which the pipeline need not decode or carry.
 	Columns []SampleColumn
 	// Table is set if the rows are changes to a table. Key is then as in operators.Table.
 	Table bool
@@ -112,7 +112,8 @@ func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
 	return s.read(after), true
 }
 
-// ShowResults shows the open epoch's results. No task may have begun the next epoch's output.
+// ShowResults makes the open epoch's sampled results visible to watchers. No task may have begun the next epoch's
+// output.
 func (p *Progress) ShowResults() {
 	for _, s := range p.results {
 		s.writer.Commit()
@@ -129,7 +130,7 @@ func (p *Progress) DiscardResults() {
 
 // Sampler keeps a sample of rows that have the columns of one port.
 type Sampler struct {
-	header Sample // without rows
+	header Sample // the columns and key of every Sample; it has no rows
 	render preview.Renderer
 	rows   *recent.Feed[Row]
 	writer *recent.Writer[Row]
@@ -158,7 +159,7 @@ func (s Sampler) fork() *Sampler {
 	return &s
 }
 
-// Offer samples the end of b, so it never keeps a retraction without the row that replaces it.
+// Offer samples the last rows of b. Sampling from the end never keeps a retraction without the row that replaces it.
 func (s *Sampler) Offer(b *columnar.Batch) {
 	s.writer.Offer(b.Len(), func(i int) (Row, int) {
 		if b.Sel != nil {

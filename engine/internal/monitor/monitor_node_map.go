@@ -6,7 +6,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// ShowAs makes the Monitor and the Stats speak of the nodes of g, if the running graph is a copy of that. Call it first.
+// ShowAs makes the Monitor and the Stats accept and return the nodes of g, for a pipeline that runs a copy of g. Call it
+// before the run starts.
 func (p *Progress) ShowAs(g *dsl.Graph) {
 	m := p.Monitor
 	m.running, m.shown = nodeMap{}, nodeMap{}
@@ -15,7 +16,8 @@ func (p *Progress) ShowAs(g *dsl.Graph) {
 	}
 }
 
-// nodeMap leads from the nodes of one graph to those of another. Any other node stays itself.
+// nodeMap maps the nodes of one graph to the corresponding nodes of another. A node that is not in the map stands for
+// itself.
 type nodeMap map[*dsl.Node]*dsl.Node
 
 func (m nodeMap) node(n *dsl.Node) *dsl.Node { return cmp.Or(m[n], n) }

@@ -18,7 +18,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The limits on a node's failed rows, and on its late rows. The rows of a flood are alike.
+// The limits on the failed rows that are kept of one node, and separately on its late rows. They can be low, since the
+// rows of a flood are alike.
 const (
 	rejectedKept = 100
 	rejectedRate = 20 // per second
@@ -48,16 +49,16 @@ type RejectedRow struct {
 	EventTime time.Time
 	Truncated bool
 
-	// If the record did not decode, Row is nil, Key and Record hold the first 4 KiB of its key and
-	// value, and Truncated is set if the value was longer. If it did, Record is set in the same way
-	// for a row from a connectors.OriginalReader that had not yet entered a keyed operator.
+	// If the record did not decode, Row is nil, Key and Record hold the first 4 KiB of its key and value, and Truncated
+	// is set if the value was longer. If the record did decode, Record is set in the same way, but only for a row from a
+	// connectors.OriginalReader that had not yet entered a keyed operator.
 	Key, Record []byte
 }
 
 // Rejected returns the recent failed and late rows whose Seq is above after, oldest first.
 //
-// Each node keeps its last 100 of either kind, whatever its policy. In a flood it takes 20 per
-// second, and always the row that stops the pipeline. Stats counts them all.
+// Each node keeps its last 100 failed rows and its last 100 late rows, whatever its policy. In a flood it keeps 20 rows
+// per second, and always the row that stops the pipeline. Stats counts them all.
 func (m *Monitor) Rejected(after uint64) []RejectedRow {
 	r := m.rejected
 	var rows []RejectedRow
@@ -132,7 +133,7 @@ func (r *Rejections) Failed(n *dsl.Node, b *columnar.Batch, i int32, read Origin
 	}
 }
 
-// Undecoded is like failed for a record that did not decode.
+// Undecoded is like Failed for a record that did not decode.
 func (r *Rejections) Undecoded(n *dsl.Node, s connectors.Split, e connectors.DecodeError, fatal bool) {
 	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
 		row := &RejectedRow{Node: n, Source: n.Name, Split: s.ID, Partition: s.Partition, Offset: e.Offset}
@@ -142,7 +143,7 @@ func (r *Rejections) Undecoded(n *dsl.Node, s connectors.Split, e connectors.Dec
 	}
 }
 
-// admit returns a list, and how many of n rows its rate allows.
+// admit returns the list of a node and kind, and how many of n further rows the list's rate limit allows.
 func (r *Rejections) admit(k rejectedKind, n int) (*rejectedList, int) {
 	now := time.Now()
 	r.mu.Lock()
@@ -174,7 +175,7 @@ func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read Ori
 	return row
 }
 
-// add completes a row and appends it to l, unless an earlier attempt at its epoch already has.
+// add completes a row and appends it to l, unless an earlier attempt at the same epoch has already added that row.
 func (r *Rejections) add(l *rejectedList, row *RejectedRow, cause string) {
 	cause, _ = l.render.Text(cause, ErrorPartBytes)
 	row.At = time.Now()

@@ -66,7 +66,7 @@ func (t *Tap) Close() {
 	}
 }
 
-// tapPoint is where the taps of one port get the rows of all shards.
+// tapPoint is the part of a port that all shards of a worker share. The port's taps get the rows of all shards from it.
 type tapPoint struct {
 	edge   dsl.Edge
 	render preview.Renderer

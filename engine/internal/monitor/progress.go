@@ -1,5 +1,9 @@
-// Package monitor records what a running pipeline shows: its status, counters and lag, and samples
-// of its rows. The engine writes to a Progress. Users read Stats and the Monitor.
+// Package monitor records what a running pipeline shows: its status, counters and lag, and samples of its rows. The
+// engine writes to one Progress for each shard. Users read Stats and the Monitor.
+//
+// The files are grouped by subject: progress (the live counters), stats (snapshots of the counters, and their sum over
+// shards and workers), status (the stage of a pipeline's life, and outages), losses (rows that were dropped), watermark
+// (why results wait), monitor (samples of rows) and watchdog (a Go program's code that does not return).
 package monitor
 
 import (
@@ -32,9 +36,9 @@ type Progress struct {
 	RowsWritten, LateRows   atomic.Int64
 	Restored, ToRestore     atomic.Int64
 	Ended                   atomic.Bool
-	Backfill                atomic.Pointer[Progress] // of the backfill that is rebuilding state
+	Backfill                atomic.Pointer[Progress] // the progress of the backfill that is rebuilding state, or nil
 
-	run             uint64 // random; tells these counters from the shard's in another process
+	run             uint64 // random; distinguishes these counters from the same shard's counters in another process
 	stats           map[*dsl.Node]*Node
 	ports           map[plan.Port]*Port
 	edges           []*Port // the ports that a node reads
@@ -53,10 +57,10 @@ type Node struct {
 	own              operators.Counters
 	lastError        atomic.Pointer[rowErrorText]
 	remote           remote
-	meter            atomic.Pointer[lag.Meter] // of a source that can report its lag
+	meter            atomic.Pointer[lag.Meter] // nil unless the node is a source that can report its lag
 
 	Time                  stopwatch.Account
-	Watermarks            atomic.Pointer[[]*Gauge] // of the latest execution
+	Watermarks            atomic.Pointer[[]*Gauge] // one gauge for each chain of the latest execution that runs the node
 	StateBytes, StateKeys atomic.Int64
 
 	StateDiskBytes, StateKeysOnDisk atomic.Int64
@@ -71,7 +75,8 @@ type rowErrorText struct{ at, cause string }
 // SetLastError records where the latest failed row came from, and why it failed.
 func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorText{at, cause}) }
 
-// NewProgress returns the progress of a worker that is starting, which is also that of its shard 0.
+// NewProgress returns the progress of a worker that is starting. The result is also the progress of the worker's shard
+// 0.
 func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 	w := &worker{watchdogs: &watchdogSet{}, graph: g, logger: logger, Monitor: newMonitor(g), Changed: wait.NewSignal(), warned: map[sourceWarning]bool{}}
 	w.losses.entries, w.losses.logged = map[lossKey]*lossEntry{}, map[lossWarning]bool{}
@@ -124,7 +129,7 @@ func (p *Progress) Port(key plan.Port) *Port { return p.ports[key] }
 // Results returns the sample of a sink's or a keyed operator's rows, and nil for other nodes.
 func (p *Progress) Results(n *dsl.Node) *Sampler { return p.results[n] }
 
-// KeepNoResults makes Results return nil, for a run that nobody can watch. Call it first.
+// KeepNoResults makes Results return nil, for a run that nobody can watch. Call it before the run starts.
 func (p *Progress) KeepNoResults() { clear(p.results) }
 
 // Rejections returns the recent failed and late rows.
@@ -140,8 +145,8 @@ func (p *Progress) RowsOut() (rows int64) {
 	return rows
 }
 
-// AddSource includes a source in the lag, if it can report its own and the shard can have splits of it.
-// Call it before MeasureLag.
+// AddSource gives a source a lag meter, if the source can report its lag and this shard can have splits of it. Call
+// AddSource before MeasureLag.
 func (p *Progress) AddSource(n *dsl.Node, src connectors.Source) {
 	if r, ok := src.(connectors.LagReporter); ok && (p == p.Shard(0) || !plan.InShardZero(n)) {
 		p.Node(n).meter.Store(lag.NewMeter(r))
@@ -157,7 +162,7 @@ func (p *Progress) meters(yield func(*dsl.Node, *lag.Meter) bool) {
 	}
 }
 
-// ReplaceSource measures the lag of a source that was opened again, or with nil of none.
+// ReplaceSource points a source's lag meter at a connector that was opened again. With nil, the meter stops measuring.
 func (p *Progress) ReplaceSource(n *dsl.Node, src connectors.Source) {
 	if m := p.Node(n).meter.Load(); m != nil {
 		r, _ := src.(connectors.LagReporter)
@@ -178,7 +183,8 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 	}
 }
 
-// StandBy records that another worker has the shard, and with it the current positions.
+// StandBy records that another worker runs the shard. Only that worker knows the current positions, so the lag becomes
+// unknown here.
 func (p *Progress) StandBy() {
 	p.Life.Set(StatusStandby, "")
 	p.watermarkStatus.Store(&WatermarkStatus{})
@@ -194,7 +200,8 @@ func (p *Progress) Track(positions func(source *dsl.Node) map[connectors.Split]l
 	}
 }
 
-// Returned names the run's losses, and sets the final status of the worker.
+// Returned is called when the worker's run returns err. It logs the remaining losses, and sets the worker's final
+// status.
 func (p *Progress) Returned(err error) {
 	p.NameLosses()
 	p.Shard(0).Life.Set(p.Outcome(err))

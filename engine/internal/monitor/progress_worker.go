@@ -16,11 +16,11 @@ import (
 // Each shard counts on its own, since it reports to the other workers and can move to one of them.
 // A shard's Progress stays when the shard leaves, so a worker's counters never fall.
 type worker struct {
-	watchdogs *watchdogSet // its backfills share the set
+	watchdogs *watchdogSet // shared with the worker's backfills
 
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed
-	// FrontChanges counts the changes of the shards' Fronts.
+	// FrontChanges counts how often the WatermarkStatus of any shard has changed.
 	FrontChanges atomic.Int64
 	// Suspended, if set before the first Snapshot, supplies Stats.Suspended.
 	Suspended func() []SuspendedTable
@@ -28,14 +28,14 @@ type worker struct {
 	graph      *dsl.Graph
 	logger     *slog.Logger
 	losses     lossBook
-	backfillOf *Progress // nil unless this is a backfill, whose losses are named at its end
+	backfillOf *Progress // the shard that this backfill serves; nil unless this is a backfill, whose losses are logged at its end
 
 	mu     sync.Mutex
 	shards map[int]*Progress      // at most one per state partition
 	warned map[sourceWarning]bool // already logged
 }
 
-// Shard returns the progress of a shard. That of a shard other than 0 begins as StatusStandby.
+// Shard returns the progress of shard k, and creates it if necessary. A shard other than 0 begins as StatusStandby.
 func (w *worker) Shard(k int) *Progress {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -45,8 +45,8 @@ func (w *worker) Shard(k int) *Progress {
 	return w.shards[k]
 }
 
-// Retire records that a shard has left this worker. Only its counters remain, and they continue if
-// it returns.
+// Retire records that a shard has left this worker. Only the shard's counters remain, and they continue if the shard
+// returns.
 func (w *worker) Retire(k int) {
 	p := w.Shard(k)
 	p.DiscardResults()
@@ -69,7 +69,7 @@ func (w *worker) Snapshot() Stats { return w.sum().Stats }
 
 func (w *worker) sum() shardStats {
 	shards := w.all()
-	sum := shards[0].measure() // first, since it has the final status
+	sum := shards[0].measure() // first, since shard 0 has the worker's final status
 	if w.Suspended != nil && sum.Status != StatusStandby {
 		sum.Suspended = w.Suspended()
 	}
@@ -80,7 +80,7 @@ func (w *worker) sum() shardStats {
 	return sum
 }
 
-// Snapshots returns the parts of Snapshot, by shard. A shard that has left is on standby.
+// Snapshots returns the counters that Snapshot adds up, by shard. A shard that has left has StatusStandby.
 func (w *worker) Snapshots() map[int]Stats {
 	parts := map[int]Stats{}
 	for k, p := range w.all() {

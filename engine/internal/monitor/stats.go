@@ -33,11 +33,11 @@ type Stats struct {
 
 	Status      Status
 	StatusSince time.Time
-	Cause       string // of StatusRetrying or StatusFailed, with secrets hidden
+	Cause       string // the reason for StatusRetrying or StatusFailed, with secrets hidden
 
 	Edges []EdgeStats // one per port that a node reads, in the graph's order
-	// Lag has the total rows and the longest time of the sources that can report their lag. It is
-	// unknown if none can, or if one does not answer.
+	// Lag has the total rows and the longest time of the sources that can report their lag. It is unknown if no source
+	// can, or if such a source does not answer.
 	Lag Lag
 	// LastCommit is zero before the first commit since Open. An idle pipeline rarely commits.
 	LastCommit time.Time
@@ -46,16 +46,16 @@ type Stats struct {
 
 	// Counters holds what operators count themselves, by node and name. It is nil if none does.
 	Counters map[string]map[string]int64
-	// Losses are those of committed epochs, and those that connectors have reported.
+	// Losses holds the losses of committed epochs, and the losses that connectors have reported.
 	Losses []Loss
 	// Suspended is empty on a worker that does not run shard 0.
 	Suspended []SuspendedTable
-	// Delays has an entry for each source that has kept results waiting for five seconds, while the status is StatusRunning.
-	// Among several workers, only an Overview has enough shards to tell.
+	// Delays has an entry for each source that has kept results waiting for five seconds, while the status is
+	// StatusRunning. If several workers share the pipeline, only an Overview sees enough shards to find the delays.
 	Delays []Delay
 }
 
-// SuspendedTable is a table that the copy of a database leaves as it is, because of a fault. Secrets are hidden.
+// SuspendedTable is a table that a database copy has stopped updating because of a fault. Secrets are hidden.
 type SuspendedTable struct {
 	Node     string   `json:"node"` // the source or sink that has found the fault
 	NodeKind dsl.Kind `json:"node_kind"`
@@ -83,7 +83,7 @@ type NodeStats struct {
 	Kind              dsl.Kind
 	In, Out           int64
 	Late, Errors      int64
-	LastError         string // of a row, "" if none
+	LastError         string // why the latest failed row failed; "" if none has
 	LastErrorPosition string
 	// Outdated counts the rows that a stream's sink received when the input of an earlier run ended,
 	// and that the input read since has changed or removed. A stream cannot take them back.
@@ -102,8 +102,8 @@ type NodeStats struct {
 
 	// Watermark is the least watermark that the node's tasks have passed on; zero if one has none.
 	Watermark time.Time
-	Lag       Lag    // of a source
-	Remote    Remote // of a source or sink
+	Lag       Lag    // set for a source
+	Remote    Remote // set for a source or sink
 	// StateBytes is the memory of a keyed operator's state after the last epoch. StateKeys counts its
 	// keys, in memory or not, once for each window that holds them.
 	StateBytes, StateKeys int64
@@ -121,14 +121,15 @@ type NodeStats struct {
 
 // Migration is how far an operator has converted the state of an earlier program, as of its last commit.
 type Migration struct {
-	// Partitions is the number of the pipeline's state partitions, or 0 if the operator has no migration.
-	// Done counts those in which all state has the present format.
+	// Partitions is the number of the pipeline's state partitions, or 0 if the operator has no migration. Done counts
+	// the partitions in which all state has the present format.
 	Partitions, Done int64
-	// Visited counts the keys that its running tasks have looked at, and Failed those that they could not convert.
+	// Visited counts the keys that the operator's running tasks have looked at, and Failed the keys that they could not
+	// convert.
 	Visited, Failed int64
 }
 
-// add adds the part of another shard.
+// add adds another shard's progress.
 func (m *Migration) add(o Migration) {
 	m.Partitions = max(m.Partitions, o.Partitions)
 	m.Done += o.Done
@@ -221,17 +222,18 @@ func (st *Node) snapshot(n *dsl.Node) NodeStats {
 	return s
 }
 
-// bucketsMs spans a commit to a local disk and a transaction that is about to time out.
+// bucketsMs holds the upper bounds of a histogram's buckets. They range from a commit to a local disk up to a
+// transaction that is about to time out.
 var bucketsMs = [...]float64{1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000, 60_000}
 
 // Histogram is a distribution of durations, in the form that Prometheus uses.
 type Histogram struct {
 	Count   uint64
 	Sum     time.Duration
-	Buckets []Bucket // ascending; only Count includes the durations above the last
+	Buckets []Bucket // ascending; only Count includes the durations above the last bucket
 }
 
-// Bucket counts the durations of at most UpTo, including those of lower buckets.
+// Bucket counts the durations of at most UpTo, including the durations that lower buckets count.
 type Bucket struct {
 	UpTo  time.Duration
 	Count uint64

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 )
 
-// report is what a shard tells the other workers of itself, as JSON. It has no text from rows or
-// errors: who may read the shards topic need not be allowed to read the input.
+// report is a shard's counters as other workers read them, in JSON. It has no text from rows or errors, since a
+// principal that may read the shards topic need not be allowed to read the input.
 type report struct {
 	Run          uint64          `json:"run"`
 	Status       Status          `json:"status"`
@@ -54,7 +54,7 @@ func (s *NodeStats) counts() []*int64 {
 // Report returns this shard's counters, lag and watermark, for the other workers.
 func (p *Progress) Report() []byte { return p.encode(p.measure()) }
 
-// Summary returns Snapshot, and a function that returns it in the form of Report.
+// Summary returns the same Stats as Snapshot, and a function that encodes them in the form of Report.
 func (p *Progress) Summary() (Stats, func() []byte) {
 	sum := p.sum()
 	return sum.Stats, func() []byte { return p.encode(sum) }
@@ -81,7 +81,7 @@ func (p *Progress) encode(s shardStats) []byte {
 	return encoded
 }
 
-// toStats reverses Report. Its edges have no Edge.
+// toStats converts a decoded report back to counters. EdgeStats.Edge is unset, since a report has only the numbers.
 func (r *report) toStats() shardStats {
 	t := shardStats{watermarkStatus: r.Fronts, Stats: Stats{
 		Status: r.Status, RowsIn: r.RowsIn, Late: r.Late, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// maxFormer bounds the reports that are kept of shards that have moved or ended.
+// maxFormer bounds the reports that are kept from shards that have since moved or ended.
 const maxFormer = 256
 
 // Reports adds up what the shards of a pipeline report. The zero value is empty. One goroutine at a
@@ -14,11 +14,11 @@ const maxFormer = 256
 // A shard counts from zero in each process, so a sum of the current reports would fall whenever a shard
 // moves. Reports keeps the last report from each process that it has seen run a shard.
 type Reports struct {
-	current []*report // by shard; nil for one that has not reported
-	former  []*report // oldest first
+	current []*report // by shard; nil for a shard that has not reported
+	former  []*report // the last reports of earlier processes, oldest first
 }
 
-// Update takes the latest report of each shard of the layout, and returns their contents. A report that
+// Update stores the latest report of each shard of the layout, and returns the contents of these reports. A report that
 // is missing or invalid yields the zero Stats.
 func (r *Reports) Update(encoded [][]byte) []Stats {
 	for _, was := range r.current {
@@ -39,8 +39,8 @@ func (r *Reports) Update(encoded [][]byte) []Stats {
 	return parts
 }
 
-// Sum returns the counters of all shards, or false if it knows none. If own is not nil, the shards of that
-// worker count as they are now. Reports of a graph with other nodes are left out.
+// Sum returns the counters of all shards, or false if no shard is known. If own is not nil, the live counters of that
+// worker replace its reports. Reports from a graph with other nodes are left out.
 func (r *Reports) Sum(own *Progress) (Stats, bool) {
 	var sum *shardStats
 	ownRuns, ownShards := map[uint64]bool{}, map[int]bool{}

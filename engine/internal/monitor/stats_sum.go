@@ -7,13 +7,14 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// shardStats is the Stats of some shards of one graph, in a form that adds up.
+// shardStats is the Stats of one or more shards of one graph, with the extra facts that are needed to add further
+// shards.
 //
-// Counters only grow, and count also after their shard has left. Levels, such as lag, watermarks and
+// Counters only grow, and still count after their shard has left the worker. Current values, such as lag, watermarks and
 // the size of state, describe the present, so a shard on standby has none.
 type shardStats struct {
 	Stats
-	metered         []bool // by node: its Lag counts, known or not
+	metered         []bool // by node: the node has a lag meter, so its Lag is part of the sum even if unknown
 	watermarkStatus WatermarkStatus
 }
 
@@ -88,7 +89,8 @@ func (t *shardStats) total() {
 	}
 }
 
-// clearCurrentValues leaves the counters, and what connectors have reported: an intake also runs on a standby.
+// clearCurrentValues clears the lag, the watermarks, the tasks and the size of state. It leaves the counters, and what
+// connectors have reported, since an intake also runs on a standby.
 func (t *shardStats) clearCurrentValues() {
 	t.Watermark = time.Time{}
 	t.HasTime = false

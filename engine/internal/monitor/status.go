@@ -30,18 +30,19 @@ const (
 	StatusFailed     Status = "failed"     // Run returned an error
 )
 
-// The statuses that only the log tells, of a pipeline without workers.
+// The statuses of a pipeline without workers. No worker reports them: an Overview derives them from the log.
 const (
 	StatusFinished Status = "finished" // its last worker has StatusEnded
 	StatusLost     Status = "lost"     // its last worker has left no final report: it was killed, froze or was cut off
 )
 
-// urgency orders the statuses of shards. A worker or a pipeline has the last that one of its shards has.
+// urgency lists the statuses from least to most urgent. A worker or a pipeline has the most urgent status of any of its
+// shards.
 var urgency = []Status{
 	StatusStandby, StatusPaused, StatusRunning, StatusStarting, StatusRestoring, StatusRebuilding, StatusRetrying, StatusEnded, StatusStopped, StatusFailed,
 }
 
-// Final reports whether Run has returned.
+// Final reports whether a worker with this status has returned from Run.
 func Final(s Status) bool { return Outranks(s, StatusRetrying) }
 
 // Outranks reports whether a status is more urgent than another.
@@ -84,11 +85,12 @@ func (l *Lifecycle) Attempt(s Status) {
 	}
 }
 
-// outageKey tells the reporters of outages apart: a source's lag meter does not end its connector's outage.
+// outageKey identifies who has reported an outage of a node. The reporters are kept apart, so that a source's lag meter
+// does not end an outage that the connector has reported.
 type outageKey struct {
 	node  *dsl.Node
 	meter bool
-	stuck *Watchdog // set if the node is not unavailable, but its code is stuck
+	stuck *Watchdog // set if the report is not of an unavailable system, but of the node's code being stuck
 }
 
 // outageOf returns why a node is unavailable, or "".
@@ -102,8 +104,9 @@ func (l *Lifecycle) causeOf(n *dsl.Node) string {
 	return cmp.Or(l.outages[outageKey{node: n}], l.outages[outageKey{node: n, meter: true}])
 }
 
-// setOutage records why a node is unavailable, or with "" that it is not. It reports whether an outage
-// began or ended, and whether any node of its kind now has one. The node has one outage with those that share its connection.
+// setOutage records why a node is unavailable, or with cause "" that it is available. changed reports whether an outage
+// began or ended, and anyOfKind whether any node of the same kind now has an outage. sharing lists the nodes that use
+// the same connection: changed is false while another of them has an outage, so they are logged as one.
 func (l *Lifecycle) setOutage(of outageKey, cause string, sharing ...*dsl.Node) (changed, anyOfKind bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,7 +130,7 @@ func (l *Lifecycle) setOutage(of outageKey, cause string, sharing ...*dsl.Node) 
 	return had != (l.causeOf(of.node) != "") && !othersHave, anyOfKind
 }
 
-// Committed records a commit that has just ended, given when it and its epoch began.
+// Committed records a commit that has just ended. epoch is when the epoch began, and commit is when its commit began.
 func (l *Lifecycle) Committed(epoch, commit time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,15 +152,16 @@ func (l *Lifecycle) report(s *Stats) {
 	s.EpochDurations, s.CommitDurations = l.epochs.snapshot(), l.commits.snapshot()
 }
 
-// reportOutage shows that a source or sink is unavailable, or with nil that it is not. It retries in
-// silence and an idle pipeline commits nothing, so no epoch fails that would show it.
+// reportOutage shows in the status and the log that a source or sink is unavailable, or with a nil error that it is
+// available. A connector retries silently and an idle pipeline commits nothing, so no failed epoch would reveal the
+// outage.
 func (p *Progress) reportOutage(of outageKey, err error) {
 	kind, cause := of.node.Kind.String(), ""
 	if err != nil {
 		cause = p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, of.node.Name, err))
 	}
 	members, names := p.changefeedMembers(of.node)
-	// An end is a warning too: whoever saw the beginning must see it.
+	// The end of an outage is a warning too, so that every log level that shows the beginning also shows the end.
 	switch changed, anyOfKind := p.Life.setOutage(of, cause, members...); {
 	case !changed:
 	case err != nil:
@@ -169,7 +173,8 @@ func (p *Progress) reportOutage(of outageKey, err error) {
 	}
 }
 
-// changefeedMembers returns the members of a node's changefeed and their names, or else only its own name.
+// changefeedMembers returns the sources that share a changefeed with n, including n, and their names. For any other node
+// it returns nil and the node's own name.
 func (p *Progress) changefeedMembers(n *dsl.Node) ([]*dsl.Node, string) {
 	if n.Source == nil || n.Source.Changefeed == nil {
 		return nil, n.Name
@@ -186,10 +191,10 @@ func (p *Progress) changefeedMembers(n *dsl.Node) ([]*dsl.Node, string) {
 	return nil, n.Name
 }
 
-// ForgetOutage stops showing what a connector has reported, without claiming that the outage is over.
+// ForgetOutage stops showing the outage that a connector has reported, without logging that the outage is over.
 func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{node: n}, "") }
 
-// Status returns the Status of a snapshot, at a fraction of the cost.
+// Status returns the same value as Snapshot().Status, at a fraction of the cost.
 func (w *worker) Status() Status {
 	status := StatusStandby
 	for _, shard := range w.all() {

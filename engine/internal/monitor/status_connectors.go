@@ -7,13 +7,15 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Remote is what a connector has reported of the system behind it.
+// Remote is what a connector has reported about the external system that it reads or writes.
 type Remote struct {
 	Reported bool   // the connector has reported anything
-	Outage   string // why the system is unavailable, with secrets hidden; "" if it is not
-	// BacklogBytes wait in an outbox or intake, or on the source's server. It is -1 if unknown.
+	Outage   string // why the system is unavailable, with secrets hidden; "" if it is available
+	// BacklogBytes is the size of the data that waits in an outbox or intake, or on the source's server. It is -1 if
+	// unknown.
 	BacklogBytes int64
-	// SnapshotRows of about SnapshotTotal have been read, while a snapshot is. Both are 0 at other times.
+	// While a source reads a snapshot, SnapshotRows is the number of rows read so far and SnapshotTotal the estimated
+	// total. Both are 0 at other times.
 	SnapshotRows, SnapshotTotal int64
 	// RewrittenBytes is the size of the files that a sink has copied in order to change or merge them.
 	RewrittenBytes int64
@@ -26,7 +28,7 @@ type remote struct {
 	rewritten            atomic.Int64
 }
 
-// Health returns the connectors.Health of a node, which is also its connectors.Losses and Rewrites.
+// Health returns the connectors.Health of a node. The result also implements connectors.Losses and connectors.Rewrites.
 func (p *Progress) Health(n *dsl.Node) connectors.Health { return health{p, n, &p.Node(n).remote} }
 
 type health struct {

@@ -3,10 +3,11 @@ package monitor
 // sourceWarning is a connectors.Read.Warning and its source.
 type sourceWarning struct{ source, text string }
 
-// maxWarned bounds the warnings that a run remembers, since they can quote input. Beyond it, all start over.
+// maxWarned bounds the warnings that a run remembers, since they can quote input. At the limit the run forgets them all,
+// so each can be logged again.
 const maxWarned = 1000
 
-// WarnOnce logs each distinct warning once per run.
+// WarnOnce logs each distinct warning about a source's input once per run.
 func (w *worker) WarnOnce(source, text string) {
 	warning := sourceWarning{source, text}
 	w.mu.Lock()

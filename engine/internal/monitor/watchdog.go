@@ -14,13 +14,13 @@ import (
 const (
 	// StuckAfter is how long one call of a program's code may last before it is reported.
 	StuckAfter = 30 * time.Second
-	// watchEvery is how often a watchdog looks.
+	// watchEvery is how often a watchdog checks its goroutine.
 	watchEvery = 2 * time.Second
 	// stuckCounter is the node's counter that grows while its code is stuck.
 	stuckCounter = "stuck_seconds"
 )
 
-// Activity is what a goroutine is busy with. Since tells one call of the node from the next.
+// Activity is what a goroutine is busy with. Since distinguishes one call of the node from the next.
 type Activity struct {
 	Node  *dsl.Node // nil if the goroutine waits, or the node has no code of the program
 	Since time.Duration
@@ -43,7 +43,7 @@ type Watchdog struct {
 	last     Activity
 	calls    int64
 	moved    time.Time // when last or calls was seen to change
-	examined time.Time // when the stack was read, or moved
+	examined time.Time // when the stack was last read; initially equal to moved
 	reported bool
 }
 
@@ -57,7 +57,7 @@ func (p *Progress) Watch(ctx context.Context, activity func() Activity) *Watchdo
 	return d
 }
 
-// Stop ends the watch, and its report if there is one.
+// Stop ends the watch. If the code was reported as stuck, Stop also ends that report.
 func (d *Watchdog) Stop() {
 	d.Close()
 	d.progress.watchdogs.remove(d)
@@ -85,7 +85,8 @@ func (d *Watchdog) check() {
 	}
 }
 
-// inSameCall reports whether the goroutine is in the same call of a node as at the last look.
+// inSameCall reports whether the goroutine is in the same call of a node as at the last check. If not, it records the
+// new activity.
 func (d *Watchdog) inSameCall() bool {
 	now, calls := d.activity(), d.Calls()
 	if now.Node != nil && now == d.last && calls == d.calls {

@@ -12,13 +12,13 @@ import (
 // Delay says why results that are due wait for the watermark of a source. It is no fault.
 type Delay struct {
 	Source    string
-	Partition string // or file; "" if the whole source is silent
-	Operator  string // whose result has waited longest; "" if only input waits, behind a transaction
+	Partition string // the partition or file that holds the watermark back; "" if the whole source is silent
+	Operator  string // the operator whose result has waited longest; "" if only input waits, behind a transaction
 	Cause     string // "quiet", "idle", "older", "backlog", "silent", "writer" or "transaction"
-	Writer    string // the pipeline, if that is the cause or writes the silent source
+	Writer    string // the upstream pipeline, if it is the cause or writes the silent source's topic
 	For       time.Duration
-	Reason    string // what they wait for, in words
-	Fix       string // what ends it
+	Reason    string // what the results wait for, in words
+	Fix       string // what the user can do to end the delay
 }
 
 // delays returns the longest delay of each source.
@@ -46,7 +46,8 @@ func (f WatermarkStatus) delays(now time.Time) (all []Delay) {
 	return slices.CompactFunc(all, func(a, b Delay) bool { return a.Source == b.Source })
 }
 
-// overdue returns how long ago an operator's next result became due, by the foremost of its sources.
+// overdue returns how long ago an operator's next result became due, measured by whichever of its sources is furthest
+// ahead.
 func (f WatermarkStatus) overdue(operator string, now time.Time) (longest time.Duration) {
 	for _, n := range f.Needs {
 		if s, known := f.Sources[n.Source]; known && n.Operator == operator {
@@ -56,7 +57,8 @@ func (f WatermarkStatus) overdue(operator string, now time.Time) (longest time.D
 	return longest
 }
 
-// delayOf puts into words what package eventtime finds to keep a source from a watermark.
+// delayOf asks package eventtime why a source has not reached the watermark that an operator needs, and puts the answer
+// into words.
 func delayOf(s eventtime.SourceStatus, n Need, overdue time.Duration, now time.Time) Delay {
 	wait := s.Explain(n.Watermark, n.Since, overdue, now)
 	split := wait.Split
@@ -99,7 +101,8 @@ func idleFix(s eventtime.SourceStatus) string {
 	return fmt.Sprintf("`event_time.idle` is %v: lower it to shorten such waits, as far as no partition lags by more", s.Idle)
 }
 
-// splitFix is idleFix while other splits have rows. A short idle alone would also let the clock close results early.
+// splitFix returns the advice for a split that has no rows while other splits do. It also suggests `on_silence: wait`,
+// since a short `event_time.idle` alone would let the clock close results early.
 func splitFix(s eventtime.SourceStatus) string {
 	if s.Waits {
 		return idleFix(s)

@@ -10,8 +10,8 @@ import (
 
 // Gauge publishes the watermark of a chain.
 type Gauge struct {
-	at       atomic.Int64 // the last one below MaxTime
-	released atomic.Bool  // it has reached MaxTime
+	at       atomic.Int64 // the last watermark below MaxTime
+	released atomic.Bool  // the watermark has reached MaxTime
 }
 
 // NewGauge returns a gauge at MinTime.
@@ -41,7 +41,8 @@ func Holding(gauges []*Gauge) int64 {
 	return least
 }
 
-// leastWatermark returns the lowest watermark, or how far the chains came if all have ended.
+// leastWatermark returns the lowest watermark of the chains that have not ended. If all have ended, it returns the
+// highest watermark that any of them had before MaxTime.
 func leastWatermark(gauges []*Gauge) time.Time {
 	reached := columnar.MinTime
 	for _, g := range gauges {

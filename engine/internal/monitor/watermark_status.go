@@ -9,20 +9,22 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// WatermarkStatus is what some shards know of the results that wait for a watermark, and of the splits that make it.
+// WatermarkStatus is what one or more shards know of the results that wait for a watermark, and of the splits that
+// determine that watermark.
 //
-// A result and the split that holds it can be in different shards, and a shard without input reports nothing new. So
-// shards report facts that stay true, and their reader derives each Delay. A WatermarkStatus is not modified once it is published.
+// A result and the split that holds it back can be in different shards, and a shard without input reports nothing new.
+// So shards report facts that stay true, and the reader of the reports derives each Delay from those facts. A
+// WatermarkStatus is not modified once it is published.
 type WatermarkStatus struct {
 	Needs   []Need                            `json:"needs,omitempty"`
 	Sources map[string]eventtime.SourceStatus `json:"sources,omitempty"`
-	// Transactions holds, by source, the oldest open transaction that keeps it from reading on.
+	// Transactions holds, by source, the oldest open transaction that blocks the source from reading further.
 	Transactions map[string]connector.OpenTransaction `json:"transactions,omitempty"`
-	// Clocks holds, by source, a filter whose now() waits for its unread input.
+	// Clocks holds, by source, a filter whose now() cannot advance until that source has read its backlog.
 	Clocks map[string]ClockWait `json:"clocks,omitempty"`
 }
 
-// ClockWait says that a source has input from some time on that is unread.
+// ClockWait records that an operator's now() waits for a source, which has had unread input from the time Since on.
 type ClockWait struct {
 	Operator string    `json:"operator"`
 	Since    time.Time `json:"since"`
@@ -36,7 +38,7 @@ type Need struct {
 	Since     time.Time `json:"since"`
 }
 
-// Add adds further splits of a source.
+// Add merges the status of further splits into the status of their source.
 func (f *WatermarkStatus) Add(source string, s eventtime.SourceStatus) {
 	if f.Sources == nil {
 		f.Sources = map[string]eventtime.SourceStatus{}
@@ -47,7 +49,7 @@ func (f *WatermarkStatus) Add(source string, s eventtime.SourceStatus) {
 	f.Sources[source] = s
 }
 
-// with returns the fronts of both sets of shards.
+// with returns the combined status of two sets of shards. It modifies neither.
 func (f WatermarkStatus) with(o WatermarkStatus) WatermarkStatus {
 	sum := WatermarkStatus{slices.Concat(f.Needs, o.Needs), maps.Clone(f.Sources), maps.Clone(f.Transactions), map[string]ClockWait{}}
 	maps.Copy(sum.Clocks, f.Clocks)
@@ -61,7 +63,8 @@ func (f WatermarkStatus) with(o WatermarkStatus) WatermarkStatus {
 	return sum
 }
 
-// SetWatermarkStatus publishes the fronts at a barrier, and dates their needs.
+// SetWatermarkStatus publishes the shard's status at a barrier, if it has changed. It sets each Need's Since to the time
+// at which that need was first published.
 func (p *Progress) SetWatermarkStatus(f WatermarkStatus) {
 	was := p.watermarkStatus.Load()
 	f.Transactions = p.openTransactions()
@@ -80,7 +83,10 @@ func (p *Progress) SetWatermarkStatus(f WatermarkStatus) {
 	}
 }
 
-// HasOtherCauses reports whether some fronts differ from the published ones in more than time would tell.
+// HasOtherCauses reports whether f gives other reasons for waiting than the published status does: other open
+// transactions, another number of sources that now() waits for, or a slowest split that has another upstream pipeline or
+// has gained or lost a backlog. A reader of the published status cannot infer such changes from the time that has
+// passed.
 func (p *Progress) HasOtherCauses(f WatermarkStatus) bool {
 	if !maps.Equal(p.openTransactions(), p.watermarkStatus.Load().Transactions) || len(f.Clocks) != len(p.watermarkStatus.Load().Clocks) {
 		return true

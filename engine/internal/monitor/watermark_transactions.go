@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// openTransactions returns what the lag meters have found; see Fronts.Transactions.
+// openTransactions returns the open transactions that the lag meters have found; see WatermarkStatus.Transactions.
 func (p *Progress) openTransactions() map[string]connector.OpenTransaction {
 	var found WatermarkStatus
 	for n, m := range p.meters {
@@ -18,7 +18,8 @@ func (p *Progress) openTransactions() map[string]connector.OpenTransaction {
 	return found.Transactions
 }
 
-// addTransaction keeps the older one of a source.
+// addTransaction records an open transaction that blocks a source. If the source already has one, the older transaction
+// is kept.
 func (f *WatermarkStatus) addTransaction(source string, t connector.OpenTransaction) {
 	if f.Transactions == nil {
 		f.Transactions = map[string]connector.OpenTransaction{}
@@ -28,7 +29,8 @@ func (f *WatermarkStatus) addTransaction(source string, t connector.OpenTransact
 	}
 }
 
-// transactionDelay returns the delay of a source whose records wait behind t. It has no operator.
+// transactionDelay returns the delay of a source whose records wait behind the open transaction t. Delay.Operator is
+// unset.
 func transactionDelay(source string, t connector.OpenTransaction, now time.Time) Delay {
 	partition := fmt.Sprintf("%s/%d", t.Topic, t.Partition)
 	return Delay{

@@ -21,28 +21,28 @@ import (
 // defaultBacklog is the default of connectors.MaxBacklogField.
 const defaultBacklog = 1 << 30
 
-// box is the outbox of one sink.
+// box is the outbox of one sink: a topic whose partitions are delivered independently.
 type box struct {
 	set        *Set
 	node       *dsl.Node
-	name       string // its stable name
+	name       string // the sink's stable name
 	plan       *connectors.OutboxPlan
 	limits     limits
 	schema     *columnar.Schema // with the extra columns
 	env        connectors.Env
 	health     connectors.Health
 	suspended  bool // see Set.Suspended
-	hasCode    bool // the sink is a program's
+	hasCode    bool // the sink runs a Go program's code, so a watchdog watches its deliveries
 	paced      bool // see pace
 	partitions []*partition
-	resumedAt  time.Time // when it took over a delivery that a rejected row may have stopped, or zero; see extend.go
+	resumedAt  time.Time // when Start found an open delivery that a rejected row may have stopped, or zero; see partition_extend.go
 
-	// The coordinator owns these.
+	// Only the goroutine that calls the methods of Set uses the fields below.
 	record     committed.Outbox // as committed
 	room       int64            // bytes until the backlog is at its limit
-	warned     bool             // of that
-	whole      bool             // the open epoch is
-	overflowed bool             // it has overflowed since the last whole epoch
+	warned     bool             // a full backlog has been logged
+	whole      bool             // the open epoch is whole; see box_whole_epochs.go
+	overflowed bool             // overflows has held at a commit since the last whole epoch
 	caughtUp   bool             // see Set.SetCaughtUp
 
 	mu      sync.Mutex
@@ -95,7 +95,8 @@ func (b *box) commit(record committed.Outbox) {
 	}
 }
 
-// strict reports whether a rejected row stops the run. One of the sink that reads errors cannot be routed.
+// strict reports whether a rejected row stops the run. That is also so for the sink that reads the port `errors`, since
+// its own rejected rows cannot be routed there.
 func (b *box) strict() bool {
 	action := b.node.OnError.Action
 	return action == dsl.Fail || action == dsl.Route && slices.Contains(b.set.Plan.Consumers[plan.Port{Name: plan.ErrorsPort}], plan.Input{Node: b.node})
@@ -105,7 +106,7 @@ func (b *box) maxBacklog() int64 { return cmp.Or(b.plan.MaxBacklog, defaultBackl
 
 func (b *box) full() bool { return b.room <= 0 && !b.suspended }
 
-// written returns the bytes of the open epoch.
+// written returns the bytes that the open epoch has written to the outbox.
 func (b *box) written() (bytes int64) {
 	for _, p := range b.partitions {
 		bytes += p.writtenBytes.Load()
@@ -113,13 +114,14 @@ func (b *box) written() (bytes int64) {
 	return bytes
 }
 
-// due reports whether a commit would change the record. A full outbox hurries, since no further row
-// will fill its next delivery.
+// due reports whether a commit would change the outbox's committed record. In a full outbox no row waits for its age,
+// since no further row will come to fill the next delivery.
 func (b *box) due(hurry bool) bool {
 	return slices.ContainsFunc(b.partitions, func(p *partition) bool { return p.due(hurry || b.full()) })
 }
 
-// behind reports whether more than the open deliveries could be sent.
+// behind reports whether the sink has more to send than its open deliveries: the outbox is full, or the waiting rows of
+// a partition fill another delivery.
 func (b *box) behind() bool {
 	return b.full() || slices.ContainsFunc(b.partitions, func(p *partition) bool {
 		return p.limits().reached(b.record.Partitions[p.id.Partition].Waiting)
@@ -136,8 +138,8 @@ func (b *box) waiting() bool {
 	})
 }
 
-// setOutage records why a partition cannot deliver, or with nil that it can. The sink has an outage
-// while any partition does.
+// setOutage records why a partition cannot deliver, or with a nil cause that it can. The sink has an outage while any of
+// its partitions has one.
 func (b *box) setOutage(p *partition, cause error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,10 +8,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// An atomic sink behind a changefeed gets only deliveries that end with a whole epoch; see package dataflow.
-// No epoch is whole unless SetWhole says so, which also keeps the epochs of a refresh together.
+// An epoch is whole if it ends between two transactions of a changefeed, and the sink has all their results; see
+// docs/internals/changefeeds.md. An atomic sink downstream of a changefeed gets only deliveries that end with a whole
+// epoch. No epoch is whole unless SetWhole marks it, which also keeps the epochs of a refresh in one delivery.
 
-// partialCounter counts how often max_backlog has ended a delivery elsewhere.
+// partialCounter counts the epochs that were not whole, but could end a delivery because `max_backlog` was reached.
 const partialCounter = "partial_deliveries"
 
 // SetWhole names the sinks for which the open epoch is whole.
@@ -31,7 +32,7 @@ func (s *Set) PartialSinks() (names []string) {
 	return names
 }
 
-// ScanUndelivered emits a sink's rows that wait.
+// ScanUndelivered emits the committed rows in a sink's outbox that have not been delivered.
 func (s *Set) ScanUndelivered(ctx context.Context, sink *dsl.Node, emit func(*columnar.Batch) error) error {
 	b := s.boxes[slices.IndexFunc(s.boxes, func(b *box) bool { return b.node == sink })]
 	for i, at := range b.record.Partitions {
@@ -53,7 +54,8 @@ func (s *Set) ScanUndelivered(ctx context.Context, sink *dsl.Node, emit func(*co
 // holdsBack reports whether no delivery may end with the open epoch.
 func (b *box) holdsBack() bool { return b.limits.whole && !b.whole && !b.overflows() }
 
-// overflows reports whether the rows that wait for a whole epoch pause the sources, so that it would never come.
+// overflows reports whether the rows that wait for a whole epoch have reached `max_backlog`. That pauses the sources, so
+// the whole epoch would never come.
 func (b *box) overflows() bool { return b.partialBytes() >= b.maxBacklog() }
 
 func (b *box) partialBytes() (bytes int64) {
@@ -63,7 +65,7 @@ func (b *box) partialBytes() (bytes int64) {
 	return bytes
 }
 
-// endEpoch is called when an epoch has committed, before the box takes its record.
+// endEpoch is called when an epoch has committed, before b.record is updated. It counts and logs an overflow.
 func (b *box) endEpoch() {
 	if b.limits.whole && !b.whole && b.overflows() {
 		b.set.Count(b.node, partialCounter)

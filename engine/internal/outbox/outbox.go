@@ -1,5 +1,8 @@
-// Package outbox delivers committed rows to remote sinks; see connectors.OutboxPlan. It writes rows to a
-// topic in the epoch, proposes what each commit records about them, and sends what was recorded. It
+// Package outbox delivers committed rows to remote sinks; see connectors.OutboxPlan. An outbox is an internal topic, to
+// which a sink's rows are written in the epoch's transaction. A delivery is a range of offsets in one of its partitions,
+// which the connector sends to the external system, the target.
+//
+// The package proposes what each commit records about the deliveries, and sends the deliveries that were recorded. It
 // commits nothing itself.
 package outbox
 
@@ -50,27 +53,28 @@ type Options struct {
 //     happens until the outcome is known.
 //  2. A range ends where an epoch has ended, or before. No transaction in it is undecided, so every
 //     attempt reads the same rows.
-//  3. A range begins where the last completed one ended, and holds at least one row.
+//  3. A range begins where the last completed range ended, and holds at least one row.
 //  4. A completion commits together with its error rows. Until then it may be sent again.
 //  5. Only records below a committed completion are trimmed, and a trimmed range cannot be read.
-//  6. A range gets its nonce in the epoch that opens it. So its ID differs from all that a restored log has lost.
+//  6. A range gets its nonce in the epoch that opens it. So its ID differs from the IDs that a restored log has lost.
 //
-// Its methods belong to the coordinator. Between Stop and Start it has no outboxes.
+// Only the shard's coordinating goroutine calls the methods of a Set. Between Stop and Start a Set has no outboxes.
 type Set struct {
 	Options
-	// Hurry is set while no further rows will come, so that none waits for its age.
+	// Hurry is set while no further rows will come, so that a delivery opens without waiting for its rows to reach the
+	// batch's age.
 	Hurry bool
 	// Suspended lists sinks whose rows stay in their outboxes, from the next Start on. Nothing waits for them.
 	Suspended []*dsl.Node
 
 	boxes   []*box
-	cancel  context.CancelFunc // nil while it is stopped
+	cancel  context.CancelFunc // nil while the set is stopped
 	running sync.WaitGroup
 	failure atomic.Pointer[error]
 }
 
-// Start begins to deliver from the last committed epoch, unless it has begun. The caller must have
-// fenced all other workers before it read that epoch. Stop the set also after an error.
+// Start begins to deliver from the last committed epoch, unless the set is already running. The caller must have fenced
+// all other workers before it read that epoch. Stop the set also after an error.
 func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 	if s.cancel != nil {
 		return nil
@@ -99,7 +103,7 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 	return nil
 }
 
-// SinkError is what has ended a sink's deliveries.
+// SinkError is the error that has ended a sink's deliveries.
 type SinkError struct {
 	Sink *dsl.Node
 	Err  error
@@ -109,7 +113,7 @@ func (e *SinkError) Error() string { return fmt.Sprintf("sink %s: %v", e.Sink.Na
 
 func (e *SinkError) Unwrap() error { return e.Err }
 
-// withRemedy says how to continue after a topic has lost rows that wait.
+// withRemedy adds advice on how to continue, if err means that the outbox topic has lost undelivered rows.
 func withRemedy(err error, sink *dsl.Node) error {
 	if errors.Is(err, client.ErrTopicRecreated) || errors.Is(err, client.ErrUnknownTopic) ||
 		errors.Is(err, connectors.ErrOutOfRange) && !errors.As(err, new(*connectors.SetupError)) && !isBroken(err) {
@@ -149,7 +153,7 @@ func (s *Set) Stop() (err error) {
 	return err
 }
 
-// NewWriter returns what writes the rows of one chain to a sink's outbox.
+// NewWriter returns a writer that appends the rows of one chain to a sink's outbox.
 func (s *Set) NewWriter(sink *dsl.Node) (connectors.LogSink, error) {
 	return newWriter(s.boxes[slices.IndexFunc(s.boxes, func(b *box) bool { return b.node == sink })])
 }
@@ -166,7 +170,8 @@ func (s *Set) Urgent() bool {
 // Full reports whether an outbox has reached its max_backlog.
 func (s *Set) Full() bool { return s.any((*box).full) }
 
-// Waiting reports whether a committed row can be delivered, and is not known to be. A target must first be verified.
+// Waiting reports whether any committed row can be delivered and is not yet known to be in its target. That includes a
+// target that has not been verified yet.
 func (s *Set) Waiting() bool { return s.any((*box).waiting) }
 
 // WaitingSinks returns the names of the sinks for which Waiting is true.
@@ -184,7 +189,8 @@ func (s *Set) Written() bool { return s.any(func(b *box) bool { return b.written
 
 func (s *Set) any(is func(*box) bool) bool { return slices.ContainsFunc(s.boxes, is) }
 
-// Complete adds the finished deliveries to the open epoch. reject must add their rejected rows to it.
+// Complete adds the completion of the finished deliveries to the open epoch. reject must add their rejected rows to the
+// same epoch.
 func (s *Set) Complete(reject func(sink *dsl.Node, rows *columnar.Batch, causes []error) error) error {
 	for _, b := range s.boxes {
 		for _, p := range b.partitions {
@@ -218,14 +224,15 @@ func (s *Set) Record(o *committed.Outcome, w committed.Writer) {
 	o.SetOutboxes(all)
 }
 
-// Committed lets the deliveries of an epoch begin.
+// Committed starts the deliveries that a committed epoch has opened.
 func (s *Set) Committed(last *committed.Epoch) {
 	for _, b := range s.boxes {
 		b.commit(last.Outboxes[b.name])
 	}
 }
 
-// Aborted forgets the open epoch. A later one completes its deliveries, without sending them again.
+// Aborted forgets the open epoch. A later epoch commits the completions that it had, without sending those deliveries
+// again.
 func (s *Set) Aborted() {
 	for _, b := range s.boxes {
 		b.whole, b.caughtUp = false, false

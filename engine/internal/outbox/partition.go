@@ -22,25 +22,25 @@ import (
 // backoff paces the attempts while a target is unavailable. Each pause is shortened at random, by up to half.
 var backoff = wait.Backoff{First: 20 * time.Millisecond, Max: 10 * time.Second}
 
-// trimTimeout keeps a trim from delaying deliveries for long. The next trim makes up for it.
+// trimTimeout keeps a trim from delaying deliveries for long. The next trim deletes what a failed trim has left.
 const trimTimeout = 20 * time.Second
 
-// partition is one partition of an outbox. Its goroutine acts only on committed records, and what it
-// finds takes effect only when the coordinator has committed it.
+// partition is one partition of an outbox, with a goroutine that delivers it. The goroutine acts only on the committed
+// progress in at, and its results take effect only when the coordinator has committed them.
 type partition struct {
 	box     *box
 	id      client.TopicPartition
 	sink    connectors.OutboxSink
 	reader  *reader
 	pace    pace
-	changed wait.Signal // a record was committed
+	changed wait.Signal // notified when new progress has committed
 
-	writtenRows, writtenBytes atomic.Int64 // by the open epoch
-	completing                bool         // the open epoch has the error rows of done; the coordinator's
-	extending                 bool         // the open epoch ends the postponement of done; the coordinator's
-	postponedOnce             bool         // the goroutine's
+	writtenRows, writtenBytes atomic.Int64 // written by the open epoch
+	completing                bool         // the open epoch commits done, with its error rows; the coordinator owns this
+	extending                 bool         // the open epoch ends the postponement of done; the coordinator owns this
+	postponedOnce             bool         // a failure has been postponed in this run; the goroutine owns this
 
-	// The goroutine's; see verify.go.
+	// The goroutine owns verifyAt and connected; see partition_verify.go.
 	verifyAt   time.Time
 	connected  bool        // the last attempt at a delivery has succeeded
 	unverified atomic.Bool // the target may lack rows that count as delivered, so a run should not end yet
@@ -48,7 +48,7 @@ type partition struct {
 	mu       sync.Mutex
 	target   string                   // see connectors.Finding
 	at       committed.OutboxProgress // as committed
-	done     *completion              // of the open delivery, until that is committed
+	done     *completion              // the result of the open delivery, until that result has committed
 	boundary *boundary
 	trimmed  int64
 }
@@ -56,10 +56,10 @@ type partition struct {
 // completion is a delivery that the target has answered. It is immutable.
 type completion struct {
 	rejected  []rejectedRows
-	postponed bool // see extend.go
+	postponed bool // see partition_extend.go
 }
 
-// run trims, delivers and finds boundaries until ctx ends or the sink fails for good.
+// run trims, delivers and finds boundaries until ctx ends or the sink fails permanently.
 func (p *partition) run(ctx context.Context) error {
 	for {
 		p.mu.Lock()
@@ -68,7 +68,7 @@ func (p *partition) run(ctx context.Context) error {
 		boundary := p.boundary
 		trimmed := p.trimmed
 		p.mu.Unlock()
-		if p.box.node.Schema == dbcopy.Schema && at.Done == at.End { // rows that wait may end a suspension
+		if p.box.node.Schema == dbcopy.Schema && at.Done == at.End { // a database copy is checked only with an empty outbox: waiting rows may end a table's suspension
 			if err := dbcopy.LinkOf(p.box.env).CheckSinks(); err != nil {
 				return err
 			}
@@ -94,9 +94,9 @@ func (p *partition) run(ctx context.Context) error {
 	}
 }
 
-// idle waits for a commit, or until the first of the times after now.
+// idle waits for a commit, or until the earliest of the given times that is after now.
 func (p *partition) idle(ctx context.Context, now time.Time, times ...time.Time) error {
-	longest := time.Minute // in case the clock is set
+	longest := time.Minute // in case the system clock is changed
 	for _, t := range times {
 		if t.After(now) {
 			longest = min(longest, t.Sub(now))
@@ -112,7 +112,7 @@ func (p *partition) idle(ctx context.Context, now time.Time, times ...time.Time)
 	return ctx.Err()
 }
 
-// retry calls try until it succeeds or fails for good, and shows the outage meanwhile.
+// retry calls try until it succeeds or fails permanently, and shows the outage meanwhile.
 func (p *partition) retry(ctx context.Context, try func() error) error {
 	for n := 0; ; n++ {
 		err := try()
@@ -130,7 +130,8 @@ func (p *partition) retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// transient reports whether err is an outage. A network error is one even if the connector does not say so.
+// transient reports whether err is an outage. A network error counts as an outage even if the connector has not marked
+// it so.
 func transient(err error) bool {
 	return errors.Is(err, connectors.ErrTransient) || errno.IsNetwork(err)
 }
@@ -139,7 +140,7 @@ func transient(err error) bool {
 func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) error {
 	d := p.delivery(at)
 	var reported rejections
-	if p.box.hasCode { // the sink itself heeds ctx
+	if p.box.hasCode { // the watch outlasts ctx; the sink itself handles cancellation
 		watchdog := p.box.set.Watch(context.WithoutCancel(ctx), func() monitor.Activity { return monitor.Activity{Node: p.box.node} })
 		defer watchdog.Stop()
 	}
@@ -159,7 +160,8 @@ func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) er
 	return nil
 }
 
-// findBoundary finds the most waiting records that stay within the limits, but at least one.
+// findBoundary reads the waiting records, and sets p.boundary to the longest run of them that fits in one delivery. The
+// run has at least one record.
 func (p *partition) findBoundary(ctx context.Context, at committed.OutboxProgress) error {
 	c := &boundary{from: at.To, to: at.End, restMs: time.Now().UnixMilli()}
 	var invalid error
@@ -198,7 +200,7 @@ func (p *partition) trim(ctx context.Context, before int64) {
 	p.trimmed = before
 }
 
-// due reports whether a commit would change the record, even without new rows.
+// due reports whether a commit would change the partition's progress, even without new rows.
 func (p *partition) due(hurry bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -219,7 +221,7 @@ func (p *partition) completeInEpoch() []rejectedRows {
 	return p.done.rejected
 }
 
-// next returns the record of the open epoch, whose rows w has flushed.
+// next returns the progress that the open epoch commits. w must have flushed the epoch's rows.
 func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgress {
 	n := partitionEvents{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
 	p.mu.Lock()
@@ -239,7 +241,7 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	return next
 }
 
-// commit hands a committed record to the goroutine.
+// commit hands committed progress to the partition's goroutine.
 func (p *partition) commit(at committed.OutboxProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -255,7 +257,7 @@ func (p *partition) commit(at committed.OutboxProgress) {
 	}
 }
 
-// reset begins the next epoch.
+// reset clears the state of the open epoch, after a commit or an abort.
 func (p *partition) reset() {
 	p.completing, p.extending = false, false
 	p.writtenRows.Store(0)

@@ -8,18 +8,20 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// pacedRecordRows is the most rows in a record for a paced sink. A delivery has whole records, and they are written
-// before the sink's speed is known.
+// pacedRecordRows is the most rows in one outbox record of a paced sink. Records must be small, since a delivery
+// consists of whole records, and they are written before the sink's speed is known.
 const pacedRecordRows = 100
 
-// pace keeps the deliveries to a program's sink short, since their completions are its commits.
+// pace keeps each delivery to a Go program's sink short in time, since the sink's progress is committed only when a
+// delivery completes.
 type pace struct {
-	rows    atomic.Int64  // of the next delivery at most; 0 if the sink is not paced
-	fastest time.Duration // of the deliveries of one record; the partition's goroutine owns it
+	rows    atomic.Int64  // the most rows in the next delivery; 0 if the sink is not paced
+	fastest time.Duration // the shortest time that a delivery of one record has taken; the partition's goroutine owns it
 }
 
-// observe sizes the next delivery by one that has succeeded. It may take twice the time of the fastest record, so that a
-// sink with a high cost per call still gets full batches.
+// observe sizes the next delivery from the rows and the duration of a successful delivery. The aim is plan.CodeEpoch, or
+// twice the time of the fastest single record if that is longer, so that a sink with a high cost per call still gets
+// full batches.
 func (p *pace) observe(rows int64, took time.Duration) {
 	if p.rows.Load() == 0 {
 		return

@@ -8,30 +8,33 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 )
 
+// This file decides when a delivery opens and where it ends. It does no I/O: advance computes a partition's next
+// committed.OutboxProgress from the last one.
+
 // partitionEvents is what has happened to a partition since its last commit.
 type partitionEvents struct {
-	written   committed.Tally // by the open epoch
-	end       int64           // where that epoch ends, if it has written
-	partial   bool            // that epoch is not whole
+	written   committed.Tally // the rows and bytes that the open epoch has written
+	end       int64           // the offset at which the open epoch ends, if it has written rows
+	partial   bool            // no delivery may end with the open epoch; see box_whole_epochs.go
 	delivered bool            // the target has the open delivery
-	extend    bool            // the open delivery takes the rows that wait
-	boundary  *boundary       // of the waiting rows; it may be outdated
-	trimmed   int64           // no record before it is left to trim
-	target    string          // as it was last verified
+	extend    bool            // the open delivery is extended by the waiting rows; see partition_extend.go
+	boundary  *boundary       // where to divide the waiting rows; it may be outdated
+	trimmed   int64           // all records before this offset have been trimmed
+	target    string          // the target's identity, as it was last verified
 }
 
-// boundary is the first delivery of rows that exceed a limit.
+// boundary is the range of the first delivery, when the waiting rows are too many for one delivery.
 type boundary struct {
 	from, to int64
 	size     committed.Tally
-	restMs   int64 // when the first row after it was written
+	restMs   int64 // when the first row after the range was written
 }
 
 // limits decides when a delivery is opened.
 type limits struct {
 	*connectors.OutboxPlan
 	whole     bool  // a delivery ends only with a whole epoch, however large that makes it
-	pacedRows int64 // unless 0, a further limit; see pace
+	pacedRows int64 // unless 0, a further limit on rows; see pace
 }
 
 // exceeded reports whether these rows are too many for one delivery.
@@ -54,12 +57,13 @@ func (l limits) oldEnough(at committed.OutboxProgress, now time.Time) bool {
 	return !now.Before(l.dueAt(at)) || at.SinceMs > now.UnixMilli()
 }
 
-// nextAgeCheck returns when to ask oldEnough again: each second while rows wait, in case the clock is set.
+// nextAgeCheck returns when to call oldEnough again: at least each second while rows wait, in case the system clock is
+// changed.
 func (l limits) nextAgeCheck(at committed.OutboxProgress, now time.Time) time.Time {
 	return now.Add(min(l.dueAt(at).Sub(now), time.Second))
 }
 
-// advance returns the record that the next epoch commits. With hurry, no row waits for its age.
+// advance returns the progress that the next epoch commits. With hurry, no row waits for its age.
 //
 // The epoch that writes rows may also open their delivery: both commit or neither does. Only rows
 // that exceed a limit must first be read, to find where to divide them.

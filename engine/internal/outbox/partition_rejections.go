@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// rejections collects what one attempt at a delivery reports. The first cause of a row counts.
+// rejections collects the rows that the target rejects during one attempt at a delivery. Only the first cause of a row
+// is kept.
 type rejections struct {
 	mu     sync.Mutex
 	causes map[int64]map[int32]error // by offset and row
@@ -37,8 +38,8 @@ func (r *rejections) add(id connectors.RowID, cause error) {
 	}
 }
 
-// rows reads the rejected rows again, with the columns of schema. Those before the delivery are left out:
-// a sink that sends them again to a target that has lost them does not make them fail twice.
+// rows reads the rejected rows from the outbox again, with the columns of schema. Rows before the delivery's range are
+// left out: a sink may resend them to a target that has lost them, and they must not fail a second time.
 func (r *rejections) rows(ctx context.Context, d connectors.Delivery, schema *columnar.Schema) (all []rejectedRows, err error) {
 	maps.DeleteFunc(r.causes, func(offset int64, _ map[int32]error) bool { return offset < d.From })
 	if len(r.causes) == 0 {

@@ -12,6 +12,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// A target can lose delivered rows, for example in a failover, or be replaced by another. This file calls the sink's
+// Verify to compare the target with the committed progress, and resends the rows that the outbox still holds.
+
 const (
 	// verifyEvery is well below DefaultKeep, so that a target that has lost rows can still get them.
 	verifyEvery = time.Minute
@@ -19,7 +22,8 @@ const (
 	verifyAgainAfter = 5 * time.Second
 )
 
-// Delivered returns what a sink's Verify is told of one partition.
+// Delivered returns the argument for a sink's Verify: what one partition has delivered, and which rows the outbox still
+// holds.
 func Delivered(ctx context.Context, c *client.Client, id client.TopicPartition, box *committed.Outbox, at committed.OutboxProgress) (connectors.Delivered, error) {
 	d := connectors.Delivered{
 		UID: connectors.UID(box.UID), Partition: id.Partition, Start: at.Start, Held: at.Start, To: at.Done, Open: at.To,
@@ -41,7 +45,8 @@ func (p *partition) verifyDue() bool {
 	return p.box.plan.Verify != nil && !time.Now().Before(p.verifyAt)
 }
 
-// verify compares the target with a record, and reports whether it lacks rows that the outbox holds.
+// verify compares the target with the committed progress, and reports whether the target lacks rows that the outbox
+// holds.
 func (p *partition) verify(ctx context.Context, at committed.OutboxProgress) (behind bool, err error) {
 	d, err := Delivered(ctx, p.reader.client, p.id, &p.reader.outbox, at)
 	if err != nil {
@@ -57,7 +62,7 @@ func (p *partition) verify(ctx context.Context, at committed.OutboxProgress) (be
 		p.box.env.Doubt(found.Reason)
 	}
 	p.verifyAt = time.Now().Add(verifyEvery)
-	if d.HasRows() { // until then any target will do
+	if d.HasRows() { // until rows have been delivered, any target is acceptable
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.target = cmp.Or(found.Target, p.target)
@@ -65,8 +70,8 @@ func (p *partition) verify(ctx context.Context, at committed.OutboxProgress) (be
 	return found.Behind, nil
 }
 
-// verifyIdle verifies a target for which no delivery is open, and sends it the rows that it has lost. An outage
-// delays no row, so it is not shown.
+// verifyIdle verifies a target while no delivery is open, and resends the rows that the target has lost. A failure to
+// reach the target delays no row, so it is not shown as an outage.
 func (p *partition) verifyIdle(ctx context.Context, at committed.OutboxProgress) error {
 	behind, err := p.verify(ctx, at)
 	if isBroken(err) {
@@ -84,8 +89,8 @@ func (p *partition) verifyIdle(ctx context.Context, at committed.OutboxProgress)
 	return ctx.Err()
 }
 
-// send makes one attempt at a delivery, to a target that is verified. Faults of the setup are left to Deliver,
-// which explains them.
+// send makes one attempt at a delivery, and verifies the target first if that is due. Errors of the setup are left to
+// Deliver, which explains them.
 func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowError func(connectors.RowID, error)) error {
 	if p.box.plan.Verify == nil {
 		return p.sink.Deliver(ctx, p.delivery(at), rowError)
@@ -98,14 +103,14 @@ func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowEr
 	err := p.sink.Deliver(ctx, p.delivery(at), rowError)
 	p.connected = err == nil
 	switch {
-	case err == nil && at.Done == at.Start: // it may have created the target, whose identity commits with the completion
+	case err == nil && at.Done == at.Start: // the first delivery may have created the target, whose identity commits with the completion
 		at.Done = at.To
 		if _, err := p.verify(ctx, at); err != nil {
 			p.verifyAt = time.Time{}
 		}
 	case err == nil:
 		err = p.recordTablePositions(ctx)
-	case !transient(err) && ctx.Err() == nil: // a verdict may explain it
+	case !transient(err) && ctx.Err() == nil: // Verify may find that the target is broken, which explains the error
 		if _, verdict := p.verify(ctx, at); isBroken(verdict) {
 			return verdict
 		}
@@ -116,8 +121,9 @@ func (p *partition) send(ctx context.Context, at committed.OutboxProgress, rowEr
 	return err
 }
 
-// recordTablePositions has the positions of a sink of many tables commit with each completion, since the outbox's offset does not
-// tell how far one table should be. Such a sink answers from memory.
+// recordTablePositions is for the sink of a database copy, which writes many tables. It asks Verify for the position of
+// each table, so that these commit with the delivery's completion: the outbox's offset does not show how far one table
+// should be. Such a sink answers from memory.
 func (p *partition) recordTablePositions(ctx context.Context) error {
 	if _, ok := connectors.Service[*dbcopy.Link](p.box.env); !ok {
 		return nil

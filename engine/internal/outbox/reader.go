@@ -15,18 +15,19 @@ import (
 
 // reader reads ranges of one partition. It is safe for concurrent use.
 //
-// On a remote log each fetch can wait behind the long poll of an idle source, which shares its connection.
-// So large deliveries are fetched in large pieces, and small ones come from the piece before.
+// On a remote log each fetch can wait behind the long poll of an idle source, which shares its connection. So large
+// deliveries are fetched in large pieces, and small deliveries are served from the last piece.
 type reader struct {
 	client  *client.Client
 	options client.FetcherOptions
 	id      client.TopicPartition
-	outbox  committed.Outbox               // as at the start, for its topic's ID
-	idle    chan *client.Fetcher           // holds one between reads; a fetcher serves one read at a time
+	outbox  committed.Outbox               // the outbox's record as of Start, for its topic's ID
+	idle    chan *client.Fetcher           // holds a fetcher between reads; a fetcher serves one read at a time
 	last    atomic.Pointer[client.Fetched] // the piece in which the last read ended
 }
 
-// The bytes of a fetch: the least, and what the partitions of an outbox share.
+// fetchShared is the bytes that the partitions of an outbox divide among their fetches. No fetch is smaller than
+// fetchMin.
 const fetchMin, fetchShared = 1 << 20, 8 << 20
 
 func newReader(c *client.Client, id client.TopicPartition, outbox committed.Outbox, maxRows int64) *reader {
@@ -36,13 +37,14 @@ func newReader(c *client.Client, id client.TopicPartition, outbox committed.Outb
 	}
 	options := client.FetcherOptions{
 		Isolation: client.ReadCommitted, PartitionMaxBytes: bytes, BufferBytes: 2 * int64(bytes),
-		MaxWait: 5 * time.Millisecond, // a range is written before it is read
+		MaxWait: 5 * time.Millisecond, // no long poll is needed, since a range is written before it is read
 	}
 	return &reader{client: c, options: options, id: id, outbox: outbox, idle: make(chan *client.Fetcher, 1)}
 }
 
-// scan calls do for each committed record in [from, to), until that returns false. It reads either all
-// of them or fails: a replaced worker that sent the rest of a trimmed range would overwrite the whole.
+// scan calls do for each committed record in [from, to), until do returns false. It fails if any of the records is
+// missing: otherwise a replaced worker could send the remainder of a trimmed range, and overwrite the complete delivery
+// in the target.
 func (r *reader) scan(ctx context.Context, from, to int64, do func(*client.Records) bool) error {
 	err := r.fetch(ctx, from, to, do)
 	switch lost, outOfRange := errors.AsType[*client.OffsetOutOfRangeError](err); {
@@ -88,7 +90,7 @@ func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Reco
 	}
 }
 
-// scanFetched is scan within one piece. It reports whether the scan continues with the next.
+// scanFetched is scan within one fetched piece. It reports whether the scan continues with the next piece.
 func scanFetched(got *client.Fetched, from, to int64, do func(*client.Records) bool) (more bool, err error) {
 	var records client.Records
 	defer records.Release()
@@ -126,7 +128,7 @@ func (r *reader) close() {
 	}
 }
 
-// delivery returns the open delivery of a committed record.
+// delivery returns the delivery that is open in the committed progress at.
 func (p *partition) delivery(at committed.OutboxProgress) connectors.Delivery {
 	read := func(ctx context.Context, from, to int64) iter.Seq2[connectors.OutboxBatch, error] {
 		return func(yield func(connectors.OutboxBatch, error) bool) {

@@ -16,7 +16,7 @@ import (
 //	deletes       with hasDeletes: a bit per row, least significant first
 //	columns       each as columnar.Buffer.Encode writes it
 //
-// The log's batch has the checksum. The outbox record has a hash of the columns.
+// The log's batch has the checksum. The epoch's committed.Outbox has a hash of the columns.
 const (
 	recordVersion = 1
 	hasDeletes    = 1 << 0

@@ -20,9 +20,9 @@ type writer struct {
 	key      []int               // the columns that choose a partition
 	turn     int                 // the partition of the next batch without a key
 
-	// Of the current batch:
-	selected []int32            // its rows that are written
-	cols     []*columnar.Buffer // their values
+	// The fields below describe the current batch.
+	selected []int32            // the rows that are written
+	cols     []*columnar.Buffer // the values of those rows
 	back     []bool
 	rows     [][]int32 // by partition, indexes into cols
 
@@ -34,7 +34,7 @@ type writer struct {
 func newWriter(b *box) (*writer, error) {
 	w := &writer{box: b, cols: newBuffers(b.schema), rows: make([][]int32, len(b.partitions))}
 	for _, k := range b.node.Key {
-		if i := b.schema.Index(k.Text); b.schema.Columns[i].Type.Kind != columnar.List { // rows with equal keys still meet
+		if i := b.schema.Index(k.Text); b.schema.Columns[i].Type.Kind != columnar.List { // lists are left out, and rows with equal keys still share a partition
 			w.key = append(w.key, i)
 		}
 	}
@@ -145,7 +145,7 @@ func (w *writer) append(p *partition, rows []int32, out connectors.LogWriter, ro
 			p.writtenBytes.Add(int64(len(w.value)))
 			return nil
 		case !errors.Is(err, connectors.ErrRecordRefused) || !errors.Is(err, client.ErrRecordTooLarge):
-			return err // such as a compacted topic, for which no row is to blame
+			return err // for example, the topic is compacted, for which no row is to blame
 		case len(rows) == 1:
 			rowError(w.selected[rows[0]], fmt.Errorf("the row does not fit the sink's outbox: %w", err))
 			return nil

@@ -16,15 +16,17 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Holdings is what a pipeline has in the log.
+// Holdings lists the topics and data that a pipeline has in the log, and so what deleting the pipeline would remove.
 type Holdings struct {
-	// Topics are those that it has created. The ones that prove this come last.
+	// Topics are the topics that the pipeline has created. The splits and status topics, which prove that the pipeline
+	// exists, come last.
 	Topics []string
-	// Namesakes have the name of an internal topic, but nothing shows that they are the pipeline's.
+	// Namesakes are topics with the name of an internal topic, for which nothing shows that they are the pipeline's.
 	Namesakes []string
-	// Hidden are topics that it has used, and that the caller may not see or that are gone.
+	// Hidden are topics that the pipeline has used, and that the caller may not see or that are gone.
 	Hidden []string
-	// Operators have state, and Connected are the sources that keep something on the system that they read.
+	// Operators names the operators that have state. Connected names the sources that keep something on the external
+	// system that they read.
 	Operators, Connected []string
 	// Undelivered counts the rows that wait in an outbox, by sink. Unread counts the offsets that wait in an
 	// intake, by source.
@@ -137,7 +139,7 @@ func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, 
 	case suffix == topicname.StatusSuffix, suffix == topicname.ReplaysSuffix, suffix == topicname.ArrivalsSuffix:
 		return true, nil
 	case suffix == topicname.ChangelogSuffix && last.Epoch > 0 && last.Names == nil && last.Fingerprints == nil:
-		return true, nil // the first release recorded no operators
+		return true, nil // the first release did not record operators in its epochs
 	case last.Epoch > 0, strings.HasPrefix(suffix, topicname.Outbox), suffix == topicname.ShardsSuffix, suffix == topicname.ExchangeSuffix:
 		return false, nil
 	}
@@ -158,7 +160,7 @@ func isEmpty(ctx context.Context, c *client.Client, partitions []client.TopicPar
 	return err == nil, err
 }
 
-// addContents adds what would be lost with the topics.
+// addContents adds to h the state and the waiting rows that would be lost if the topics were deleted.
 func (o *Observer) addContents(ctx context.Context, c *client.Client, h *Holdings, last *committed.Record) error {
 	sources, sinks := last.Names.Owners(dsl.Source), last.Names.Owners(dsl.Sink)
 	h.Operators = slices.Sorted(maps.Values(last.Names.Owners(dsl.Operator)))

@@ -27,12 +27,12 @@ var ErrUnknownPipeline = errors.New("unknown pipeline")
 // Observer follows one pipeline, so that each Overview reads only what is new. It is safe for concurrent use.
 type Observer struct {
 	name string
-	own  *monitor.Progress // nil outside the pipeline's workers
+	own  *monitor.Progress // the progress of this process; nil unless it is one of the pipeline's workers
 
-	lock           wait.Lock // a lock on the fields below, held across requests
+	lock           wait.Lock // guards the fields below, and is held across requests
 	splits, shards tail
 	last           lastRecord
-	records        []committed.Record // of the shards, as of the present read
+	records        []committed.Record // the last epoch of each shard, as of the present read
 	reports        monitor.Reports
 	status         *statuslog.Topic
 }
@@ -54,7 +54,7 @@ func (o *Observer) Overview(ctx context.Context, c *client.Client) (Overview, er
 	}
 	defer o.lock.Release()
 	all, err := o.read(ctx, c)
-	if err == nil && all.Status == monitor.StatusLost { // or a worker has joined and reported since the group was read
+	if err == nil && all.Status == monitor.StatusLost { // read again, since a worker may have joined and reported after the group was read
 		return o.read(ctx, c)
 	}
 	return all, err
@@ -81,7 +81,7 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	switch err := o.readLayout(ctx, c, f); {
 	case errors.Is(err, client.ErrNotAuthorized) && (len(f.workers) > 0 || f.shards[0].epoch > 0 || reported):
 		f.denied = true
-	case errors.Is(err, ErrUnknownPipeline) && reported: // it has never started
+	case errors.Is(err, ErrUnknownPipeline) && reported: // the pipeline has a status topic, but has never started
 	case err != nil:
 		return Overview{}, err
 	case f.layout == nil:
@@ -111,8 +111,8 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	return all, nil
 }
 
-// readLayout reads the layout and its shards. It leaves the topics alone where the group shows that
-// there is one shard: their records need more rights, and the first reading can be long.
+// readLayout reads the layout and the state of its shards. If the group shows that there is only one shard, it does not
+// read the splits and shards topics: their records need more ACLs, and the first read can take long.
 func (o *Observer) readLayout(ctx context.Context, c *client.Client, f *facts) error {
 	mayDistribute := func(w membership.Worker) bool {
 		return w.Workers > 1 || slices.ContainsFunc(w.Assigned, func(shard int) bool { return shard > 0 })
@@ -164,7 +164,7 @@ func (o *Observer) decodeShards(l *layout.Layout) ([]shardFacts, error) {
 		if err := o.shards.decode(k, committed.EpochKey, &last); err != nil {
 			return nil, err
 		}
-		if last.Epoch <= l.Epoch { // of an earlier layout
+		if last.Epoch <= l.Epoch { // the record belongs to an earlier layout
 			shards[k] = shardFacts{epoch: l.Epoch, committed: o.splits.last(0, committed.LayoutKey).at}
 			continue
 		}

@@ -19,7 +19,8 @@ import (
 const (
 	// recordWindow is how many offsets at the end of the splits topic are searched first for the last epoch.
 	recordWindow = 8 * committed.MaxDeltas
-	// recordEvery is how often that is read. An offset cannot expire within a minute of its commit.
+	// recordEvery is how often the last epoch is read again. That is often enough, since an offset cannot expire within
+	// a minute of its commit.
 	recordEvery = 30 * time.Second
 )
 
@@ -50,7 +51,7 @@ func (r *lastRecord) catchUp(ctx context.Context, c *client.Client, name string)
 	return nil
 }
 
-// readOffsets finds how far the group says that the input has been committed, and the epoch of a single shard.
+// readOffsets reads the group's committed offsets of the input partitions, and the epoch of a pipeline of one shard.
 func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) error {
 	offsets, err := c.FetchOffsets(ctx, o.name, false)
 	if err != nil {
@@ -70,7 +71,8 @@ func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) 
 	return nil
 }
 
-// readEnds completes the inputs: with those whose offsets have expired, and with their ends.
+// readEnds adds to f.inputs the partitions whose group offsets have expired, and then reads the end offsets of all
+// inputs.
 func (o *Observer) readEnds(ctx context.Context, c *client.Client, f *facts) error {
 	for _, r := range append(o.records, o.last.Record) {
 		for name, offset := range r.Offsets {
@@ -96,7 +98,7 @@ func (o *Observer) readEnds(ctx context.Context, c *client.Client, f *facts) err
 	if err == nil && f.layout != nil {
 		stable, err = c.ListOffsets(ctx, client.LastStable, partitions...)
 	}
-	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) { // the former may be why the pipeline has failed
+	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) { // a missing topic may be why the pipeline has failed
 		f.inputs = nil
 		return nil
 	}

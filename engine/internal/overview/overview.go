@@ -21,89 +21,92 @@ const usualWait = 2 * time.Second
 
 // Overview is a pipeline as the log knows it.
 type Overview struct {
-	// Status is StatusStarting while a shard has no worker, and else the most urgent that those workers report.
-	// Without workers it is StatusFailed, StatusFinished, StatusStopped, StatusLost or StatusPaused.
-	// A worker that has died or frozen counts until its session expires.
+	// Status is StatusStarting while a shard has no worker, and otherwise the most urgent status that the shards'
+	// workers report. Without workers it is StatusFailed, StatusFinished, StatusStopped, StatusLost or StatusPaused. A
+	// worker that has died or frozen counts until its session expires.
 	Status     monitor.Status
-	Epoch      uint64    // the last that every shard has committed
-	LastCommit time.Time // of the shard that has been silent longest; zero if unknown
-	Watermark  time.Time // the least of the shards'; zero if none has one
+	Epoch      uint64    // the last epoch that every shard has committed
+	LastCommit time.Time // the last commit of the shard that has not committed for longest; zero if unknown
+	Watermark  time.Time // the least watermark of the shards; zero if none has one
 	Lag        monitor.Lag
 	Offsets    int64 // the sum of the committed offsets of all input partitions
 
 	Shards  []Shard  // by number; empty only if the caller may not read the layout
 	Workers []Worker // by name
 
-	// Awaited lists the shards that the others have been waiting for since Waited, if that is longer than usual.
+	// Awaited lists the shards that the other shards have been waiting for, and Waited is for how long. Both are set
+	// only if the wait is longer than usual.
 	Awaited []int
 	Waited  time.Duration
 
-	// Stats adds up the shards' counters, which they report once a second. Each counts since it came to
-	// its worker. A pipeline of one shard reports every two seconds, and keeps the counters of its last run.
-	// It is nil if nothing was reported.
+	// Stats adds up the shards' counters, which they report once a second. Each shard counts since it came to its
+	// worker. A pipeline of one shard reports every two seconds, and keeps the counters of its last run. It is nil if
+	// nothing was reported.
 	Stats *monitor.Stats
 
 	// Since is when the pipeline got its Status; for StatusLost, its last sign of life. It is zero if unknown.
 	Since time.Time
-	// Version, File and Dir are those of the worker that has shard 0, or had it last; see engine.Options.
+	// Version, File and Dir describe the worker that has shard 0, or had it last; see engine.Options.
 	Version, File, Dir string
 	LastError          LastError
-	// Losses are the totals of all workers and runs. One that has not happened for a week is left out.
+	// Losses are the totals of all workers and runs. A loss that has not happened for a week is left out.
 	Losses []monitor.Loss
-	// Suspended is as the worker with shard 0 has last reported it.
+	// Suspended lists the suspended tables that the worker with shard 0 has last reported.
 	Suspended []monitor.SuspendedTable
 	// Pause is set while a pause is ordered, also before the workers have paused and after they have failed.
 	Pause *PauseInfo
-	// Held is set if Pause is that of a Hold. Workers then wait outside the group, and are not in Workers.
+	// Held is set if Pause describes a hold. Workers then wait outside the group, and are not in Workers.
 	Held bool
-	// Warning says why the status topic could not be read, or is "".
+	// Warning explains what is not shown because a topic could not be read, or is "".
 	Warning string
 }
 
 // Shard is one shard of an Overview.
 type Shard struct {
-	Worker   string   // "" if it has none
+	Worker   string   // "" if the shard has no worker
 	Standbys []string // the other workers that keep some of its state warm
-	// StatePartitions and InputPartitions count its shares. The former is 0 if it is the only shard.
+	// StatePartitions and InputPartitions count the partitions that the shard has. StatePartitions is 0 in a pipeline of
+	// one shard.
 	StatePartitions, InputPartitions int
 
 	Epoch      uint64
 	LastCommit time.Time
-	Draining   bool  // it reads no source, so that the layout can change
-	Rows       int64 // that its sources have read in committed epochs, counted as in Overview.Stats
-	// Lag counts offsets of its input partitions, whether or not its worker responds. Its Time is an
-	// estimate, and 0 if it is the only shard.
+	Draining   bool  // the shard reads no source, so that the layout can change
+	Rows       int64 // the rows that its sources have read in committed epochs, counted as in Overview.Stats
+	// Lag counts the uncommitted offsets of the shard's input partitions, whether or not its worker responds. Lag.Time
+	// is an estimate, and 0 in a pipeline of one shard.
 	Lag       monitor.Lag
-	Watermark time.Time // the least of its input partitions; zero if none has one
+	Watermark time.Time // the least watermark of its input partitions; zero if none has one
 }
 
 // Worker is a member of a pipeline's group.
 type Worker struct {
 	Name    string
-	Version string // identifies the pipeline that it was started with; "" for a release that has no shards
+	Version string // identifies the pipeline that the worker was started with; "" for a release that has no shards
 	Console string // see engine.Options.Console
-	Shards  []int  // that it runs
-	Why     string // why it stands by, if it runs none
+	Shards  []int  // the shards that the worker runs
+	Why     string // why the worker stands by, if it runs no shard
 
-	// Status and Host are "" if it writes no reports, and then it cannot be paused either.
+	// Status and Host are "" if the worker writes no reports. Such a worker cannot be paused either.
 	Status monitor.Status
 	Host   string
-	// Build identifies its program, whose Go code Version does not cover. Earlier releases report none.
+	// Build identifies the worker's executable, whose Go code Version does not cover. Earlier releases report no build.
 	Build string
 }
 
-// facts is what the log held at one moment.
+// facts is what an Observer has read from the log at one moment. An Overview is computed from it without further I/O.
 type facts struct {
 	now     time.Time
 	workers []membership.Worker
 	inputs  map[client.TopicPartition]input
-	layout  *layout.Layout // nil unless it is distributed
-	shards  []shardFacts   // one without a layout
-	denied  bool           // there may be a layout
+	layout  *layout.Layout // nil unless the pipeline is distributed
+	shards  []shardFacts   // a single entry if layout is nil
+	denied  bool           // the caller may not read the layout, so the pipeline may be distributed
 	board   statuslog.Board
 }
 
-// input is how far a partition has been committed. Its last stable offset is only known with a layout.
+// input holds the committed offset and watermark of an input partition, and its end offsets. stable, the last stable
+// offset, is read only for a distributed pipeline.
 type input struct{ offset, stable, end, watermark int64 }
 
 type shardFacts struct {
@@ -185,8 +188,9 @@ func (f *facts) worker(w membership.Worker) Worker {
 	return Worker{Name: w.Name, Version: w.Version, Console: w.Console, Shards: running, Why: w.Why}
 }
 
-// awaited returns the shards that keep others from their next commit, and since when. A shard commits
-// an epoch only after all have committed the one before. At a cut, all wait for shard 0's next layout.
+// awaited returns the shards that keep others from their next commit, and since when. A shard commits an epoch only
+// after all shards have committed the previous epoch. At a cut, where the layout changes, all shards wait for shard 0's
+// next layout.
 func (f *facts) awaited(epoch uint64) (shards []int, since time.Time) {
 	quiet, latest := 0, time.Time{}
 	for k, s := range f.shards {
@@ -209,7 +213,7 @@ func (f *facts) awaited(epoch uint64) (shards []int, since time.Time) {
 	return shards, since
 }
 
-// earlier returns the earlier of two times, of which zero is none.
+// earlier returns the earlier of two times. It ignores a zero time.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -13,16 +13,16 @@ import (
 // rejoinGrace is how long workers may take to join the group after a hold, before they count as lost.
 const rejoinGrace = 30 * time.Second
 
-// LastError is the last error that has ended a run, kept one from starting, or made one retry.
+// LastError is the last error that has ended a run, kept a run from starting, or made a run retry.
 type LastError struct {
 	Text   string // with secrets hidden; "" if there has been none
 	Worker string
 	At     time.Time
-	// Refused is set if it has kept a version from starting, and the workers from before still run.
+	// Refused is set if the error has kept a new version from starting, and the earlier workers still run.
 	Refused bool
 }
 
-// PauseInfo says who has paused a pipeline, why and when.
+// PauseInfo records who has paused a pipeline, why and when.
 type PauseInfo struct {
 	By, Reason string
 	At         time.Time
@@ -65,8 +65,8 @@ func (f *facts) order() statuslog.Order {
 	return f.board.Pause
 }
 
-// leader returns the report of the worker that has shard 0, or had it last. Of a worker that writes none, it
-// returns the version.
+// leader returns the report of the worker that has shard 0, or had it last. If that worker writes no reports, the result
+// has only its version.
 func (f *facts) leader() (_ statuslog.Report, reported bool) {
 	i := slices.IndexFunc(f.workers, func(w membership.Worker) bool { return slices.Contains(w.Assigned, 0) })
 	if i >= 0 {
@@ -74,7 +74,7 @@ func (f *facts) leader() (_ statuslog.Report, reported bool) {
 			return r, true
 		}
 	}
-	if i < 0 || f.board.Hold.On { // the holder's own worker writes none
+	if i < 0 || f.board.Hold.On { // the worker of the command that holds the pipeline writes no report
 		return f.board.Leader()
 	}
 	return statuslog.Report{Version: f.workers[i].Version}, false
@@ -92,7 +92,7 @@ func (f *facts) addWorkers(o *Overview) {
 		}
 		w.Status, w.Host = r.Status, r.Host
 		w.Build = r.Build
-		// A group that rebalances reports no assignments, but its workers go on.
+		// A group that rebalances reports no assignments, but its workers continue.
 		if status := f.statusOf(r); (len(w.Shards) > 0 || vacant && r.Status == monitor.StatusRetrying) && monitor.Outranks(status, o.Status) {
 			o.Status, o.Since = status, r.Since
 		}
@@ -105,7 +105,8 @@ func (f *facts) addWorkers(o *Overview) {
 	}
 }
 
-// statusOf returns the status of a worker that has a shard. Its report, if it has any, can be behind the group and the orders.
+// statusOf returns the status of a worker that has a shard. It corrects the worker's report, which can be missing, or
+// older than the group's assignment and the last pause.
 func (f *facts) statusOf(r statuslog.Report) monitor.Status {
 	switch pause := f.board.Pause; {
 	case r.Status == monitor.StatusStandby:
@@ -116,7 +117,7 @@ func (f *facts) statusOf(r statuslog.Report) monitor.Status {
 	return cmp.Or(r.Status, monitor.StatusRunning)
 }
 
-// statusWithoutWorkers returns the status of a pipeline without workers, and since when it has that.
+// statusWithoutWorkers returns the status of a pipeline that has no workers, and when that status began.
 func (f *facts) statusWithoutWorkers(leader statuslog.Report, reported bool, lastCommit time.Time) (monitor.Status, time.Time) {
 	b := f.board
 	waited := leader.Status == monitor.StatusPaused || leader.Status == monitor.StatusStarting

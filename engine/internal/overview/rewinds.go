@@ -15,8 +15,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// RewoundOutputs returns what the rewinds of a pipeline have outdated in the topics that wanted selects. Unless there is
-// any, it reads only the end of the splits topic.
+// A rewind writes a pipeline's results again, which outdates the records that its sinks have already written. This file
+// finds such rewinds for the pipelines that read those topics.
+
+// RewoundOutputs returns the rewinds of a pipeline that have outdated records in the topics that wanted selects. If
+// there are none, it reads only the end of the splits topic.
 func RewoundOutputs(ctx context.Context, c *client.Client, pipeline string, wanted func(topic string) bool) ([]committed.ChainRewind, error) {
 	last := &New(pipeline, nil).last
 	topic, err := c.DescribeTopic(ctx, pipeline+topicname.SplitsSuffix)
@@ -28,7 +31,7 @@ func RewoundOutputs(ctx context.Context, c *client.Client, pipeline string, want
 	} else if err != nil {
 		return nil, err
 	}
-	if last.tail.decodeEpoch(&last.Record) != nil || !slices.ContainsFunc(last.Outdates, wanted) { // one broken pipeline must not stop all new ones
+	if last.tail.decodeEpoch(&last.Record) != nil || !slices.ContainsFunc(last.Outdates, wanted) { // one broken pipeline must not keep all new pipelines from starting
 		return nil, nil
 	}
 	whole := tail{keys: []string{committed.RewoundOutputsKey}}
@@ -42,8 +45,8 @@ func RewoundOutputs(ctx context.Context, c *client.Client, pipeline string, want
 	return slices.DeleteFunc(all, func(r committed.ChainRewind) bool { return !wanted(r.Topic) }), err
 }
 
-// Outdates reports whether a pipeline's commit ID names a topic as one with outdated records. That needs only the right
-// to describe its group and its splits topic, and is false without it.
+// Outdates reports whether a pipeline's commit ID lists a topic as having outdated records. The caller needs only the
+// right to describe the pipeline's group and its splits topic. Without that right the result is false.
 func Outdates(ctx context.Context, c *client.Client, pipeline, topic string) (bool, error) {
 	offsets, err := c.FetchOffsets(ctx, pipeline, false)
 	if errors.Is(err, client.ErrNotAuthorized) {
@@ -52,7 +55,8 @@ func Outdates(ctx context.Context, c *client.Client, pipeline, topic string) (bo
 	return offsetmeta.Outdates(offsets[client.TopicPartition{Topic: pipeline + topicname.SplitsSuffix}].Metadata, topic), err
 }
 
-// KeepRewind stores a rewind beside its topic, where it outlasts the pipeline that has written the records.
+// KeepRewind stores a rewind in a compacted topic that is named after the rewind's topic. There the rewind outlasts the
+// pipeline that has written the outdated records.
 func KeepRewind(ctx context.Context, c *client.Client, r committed.ChainRewind) error {
 	name := r.Topic + topicname.OutdatedSuffix
 	value, err := json.Marshal(r)

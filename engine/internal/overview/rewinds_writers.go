@@ -12,8 +12,9 @@ import (
 // lastOffsets is how much of a partition's end RewoundWriters reads. It allows for the transaction markers of many shards.
 const lastOffsets = 128
 
-// RewoundWriters returns the pipelines whose last batches in a topic say that it has outdated records. So it finds those
-// that ACLs hide. Records that cannot be read are left for the topic's source to report.
+// RewoundWriters returns the pipelines whose watermark headers, in the last batches of a topic, state that the topic has
+// outdated records. So it also finds upstream pipelines that ACLs hide from the caller. Records that cannot be read are
+// left for the topic's source to report.
 func RewoundWriters(ctx context.Context, c *client.Client, topic string, partitions int) (writers []string, err error) {
 	starts, ends, err := logrange.Bounds(ctx, c, client.HighWatermark, logrange.Partitions(topic, partitions)...)
 	if err != nil {
@@ -35,7 +36,7 @@ func RewoundWriters(ctx context.Context, c *client.Client, topic string, partiti
 			return writers, context.Cause(ctx)
 		}
 		whole := *got
-		whole.From = 0 // the first record of a batch has its tag
+		whole.From = 0 // the watermark header is on the first record of a batch
 		for records.Reset(&whole); records.Next(); {
 			if name := rewoundWriter(&records); name != "" && !slices.Contains(writers, name) {
 				writers = append(writers, name)

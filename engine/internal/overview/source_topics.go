@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Reads returns the topics that a pipeline reads, and how. If its splits topic cannot be read, or an earlier release
-// ran it last, they are the topics in which it has offsets, and the way is unknown.
+// Reads returns the topics that a pipeline reads, and how it reads each. If the splits topic cannot be read, or an
+// earlier release ran the pipeline last, Reads returns the topics in which the pipeline has offsets, each with
+// committed.UnknownReading.
 func Reads(ctx context.Context, c *client.Client, pipeline string) (map[string]committed.Reading, error) {
 	last := &New(pipeline, nil).last
 	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err == nil && last.AtMs != 0 {
@@ -25,7 +26,7 @@ func Reads(ctx context.Context, c *client.Client, pipeline string) (map[string]c
 	for tp := range offsets {
 		reads[tp.Topic] = committed.UnknownReading
 	}
-	for topic := range last.TopicIDs { // it has those of expired offsets too
+	for topic := range last.TopicIDs { // the epoch also lists the topics whose group offsets have expired
 		reads[topic] = committed.UnknownReading
 	}
 	maps.DeleteFunc(reads, func(topic string, _ committed.Reading) bool { return topicname.PipelineOf(topic) == pipeline })

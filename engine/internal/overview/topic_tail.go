@@ -20,7 +20,8 @@ const (
 // tail keeps the last committed record of some keys, in each partition of a compacted topic.
 type tail struct {
 	keys []string
-	// window, if not 0, is how far before its end a partition is read, as long as that finds the first key.
+	// window, if not 0, is how many offsets at the end of a partition are read first. The earlier records are read only
+	// if that window lacks keys[0].
 	window int64
 
 	topic   *client.Topic
@@ -87,7 +88,7 @@ func (t *tail) read(ctx context.Context, c *client.Client, from, to map[client.T
 	})
 }
 
-// scan visits the committed records of partitions from one offset to at least another.
+// scan visits the committed records of each partition from its offset in from, up to at least its offset in to.
 func scan(ctx context.Context, c *client.Client, from, to map[client.TopicPartition]int64, visit func(client.TopicPartition, *client.Records) error) error {
 	o := client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes}
 	return logrange.Reader{Client: c, Options: o, End: logrange.MayPassEnd}.Read(ctx, from, to, visit)

@@ -10,12 +10,15 @@ import (
 	"github.com/millrace/millrace/internal/program/onstart"
 )
 
+// In this file, a program is a Go program that embeds the pipeline and registers its own functions, operators or sinks.
+// Such code can be arbitrarily slow, so epochs and deliveries are sized by the time that it takes.
+
 // CodeEpoch is how long a program's code should work between two commits. It is long enough that cheap code, whose
 // epochs end sooner anyway, is not held back.
 const CodeEpoch = 2 * time.Second
 
 // Code returns the nodes that run code of the program, in an epoch or in a delivery. A source's own code is left out,
-// since it may wait for input for any time.
+// since it may wait for input indefinitely.
 func (p *Plan) Code() []*dsl.Node {
 	p.findCode.Do(func() {
 		for _, n := range p.Graph.Nodes {
@@ -35,8 +38,8 @@ func (p *Plan) CodePacedTo(epochMax time.Duration) time.Duration {
 	return max(CodeEpoch, 2*epochMax)
 }
 
-// PacesDeliveries reports whether the deliveries to a sink may be smaller than its limits, so that they end soon. A
-// file that sets the rows or the wait of a batch gets what it has asked for.
+// PacesDeliveries reports whether the deliveries to a program's sink may be smaller than the sink's limits, so that each
+// ends soon. It is false if the pipeline file sets the rows or the wait of the sink's `batch`.
 func PacesDeliveries(n *dsl.Node) bool {
 	if !deliversToCode(n) || n.TakesWholeTransactions() || gocall.IsProgram(n.Sink.Outbox.New) {
 		return false

@@ -1,5 +1,9 @@
-// Package plan divides a graph at its exchanges, and answers the engine's questions about its shape:
-// which sources meet in event time, how a table reaches its readers, which topics it uses. It runs nothing.
+// Package plan divides a graph at its exchanges, and answers the engine's questions about its shape: which sources meet
+// in event time, how a table reaches its readers, which topics it uses. It runs nothing.
+//
+// The files are grouped by subject: plan (fragments and ports), time (watermarks and the clock), tables, windows, sink
+// (the watermarks that sinks write), topics, shards (distributed pipelines), pacing (slow code and services) and
+// temporary (state that ends with the run).
 package plan
 
 import (
@@ -23,16 +27,18 @@ type Plan struct {
 	Consumers map[Port][]Input
 	// Groups maps each source and keyed operator to a representative of its connected component.
 	Groups    map[*dsl.Node]*dsl.Node
-	hasErrors bool               // something reads the pipeline's own error port
+	hasErrors bool               // some node reads the pipeline-wide port `errors`
 	Tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
 
 	// Temporary is set if the state ends with the run. It then has no changelog and no checkpoints, and the end
 	// of bounded input is final.
 	Temporary bool
-	// Silent lists the operators that then emit only their final rows, in topological order.
+	// Silent lists the operators of a temporary plan that emit only their final rows, at the end of input. They are in
+	// topological order.
 	Silent []*dsl.Node
 
-	// Pipeline is, for a backfill, the plan of the pipeline; otherwise nil.
+	// Pipeline is nil unless this is the plan of a backfill. It is then the plan of the pipeline that the backfill
+	// serves.
 	Pipeline *Plan
 
 	findCode sync.Once
@@ -161,7 +167,8 @@ func DownstreamOf(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
 	return reached
 }
 
-// Feeding returns the given nodes and all that feed them. It includes nil if one of those reads the errors of all nodes.
+// Feeding returns the given nodes and all nodes upstream of them. The result includes nil if any of these nodes reads
+// the pipeline-wide port `errors`.
 func Feeding(g *dsl.Graph, nodes ...*dsl.Node) map[*dsl.Node]bool {
 	feeds := map[*dsl.Node]bool{}
 	for _, n := range slices.Backward(g.Nodes) {
@@ -208,7 +215,7 @@ func AddsTimeColumn(source *dsl.Node) bool {
 	return source.EventTime != nil && source.EventTime.Column != ""
 }
 
-// Unpacks reports whether a source's records are envelopes of rows.
+// Unpacks reports whether a source's format can unpack one record into several rows.
 func Unpacks(source *dsl.Node) bool {
 	f, ok := codec.Lookup(source.Format.Name)
 	if !ok || f.NewDecoder == nil {
@@ -221,7 +228,8 @@ func Unpacks(source *dsl.Node) bool {
 
 // KeyedFrom returns the given operators and the keyed operators downstream of them.
 func (p *Plan) KeyedFrom(from ...*dsl.Node) []*dsl.Node {
-	// A table that is computed again emits no changes.
+	// The search stops at operators that turn a table into a stream, since a table that is computed again emits no
+	// changes.
 	nodes := slices.DeleteFunc(slices.Clone(p.Graph.Nodes), EmitsChanges)
 	changed := DownstreamOf(&dsl.Graph{Nodes: nodes}, from...)
 	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !Keyed(n) })

@@ -7,16 +7,17 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Lags tells how many epochs the parts of a distributed pipeline run behind its first sources. A row takes one
-// epoch for each hop. So the state of every part, each taken that many epochs later, has no row between shards.
+// Lags holds how many epochs each part of a distributed pipeline runs behind its first sources. A row takes one epoch
+// for each hop. So if the state of each part is taken that many epochs later, the states form a consistent cut, with no
+// row between shards.
 type Lags struct {
-	Heads map[*dsl.Node]int // of the sources and keyed operators
-	// Sinks lacks a sink whose rows come from heads with different lags.
+	Heads map[*dsl.Node]int // the lag of each source and keyed operator, in epochs
+	// Sinks holds the lag of each sink. It omits a sink whose rows come from heads with different lags.
 	Sinks map[*dsl.Node]int
 	Most  int
 }
 
-// Lags returns nil if rows can reach an operator on paths of different lengths.
+// Lags returns the lag of each part, or nil if rows can reach an operator on paths with different numbers of hops.
 func (p *Plan) Lags() *Lags {
 	hops := slices.DeleteFunc(p.Graph.Hops(), func(h dsl.Hop) bool { return h.To.Kind == dsl.Sink })
 	l := &Lags{Heads: map[*dsl.Node]int{}, Sinks: map[*dsl.Node]int{}}
@@ -48,7 +49,8 @@ func (p *Plan) Lags() *Lags {
 	return l
 }
 
-// placeHead gives a lag to a head and to all that hops connect with it. It reports whether every hop then adds one.
+// placeHead gives a lag to the head of a fragment, and to all heads that hops connect with it. It reports whether every
+// hop then adds exactly one epoch.
 func placeHead(hops []dsl.Hop, lags map[*dsl.Node]int, head *dsl.Node, lag int) bool {
 	if was, placed := lags[head]; placed {
 		return was == lag

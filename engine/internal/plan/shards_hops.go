@@ -22,5 +22,5 @@ func (p *Plan) Hops() (hops []Hop) {
 	return hops
 }
 
-// InShardZero reports whether a node has one owner; see dsl.Node.InShardZero.
+// InShardZero reports whether a source or sink runs only in shard 0; see dsl.Node.InShardZero.
 func InShardZero(n *dsl.Node) bool { return n.InShardZero() }

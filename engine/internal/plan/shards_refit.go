@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Refit says how an input of a keyed operator takes the rows that another version of the pipeline has sent to it.
+// Refit describes how an input of a keyed operator converts rows that another version of the pipeline has sent to it
+// through the exchange topic, with other columns.
 type Refit struct {
 	Sent *columnar.Schema
 	// From has the index in Sent of each of the input's columns, or -1.
@@ -20,13 +21,14 @@ type Refit struct {
 	Path    []dsl.Edge
 }
 
-// Travels reports whether a column of an input is sent to a keyed operator.
+// Travels reports whether a column of an input is sent through the exchange to a keyed operator.
 func Travels(n *dsl.Node, input int, column string) bool {
 	return n.Op.ByCommit || n.Needs == nil || n.Needs[input] == nil ||
 		slices.Contains(n.Needs[input], column) || slices.Contains(n.Op.Key[input], column)
 }
 
-// RefitOf returns how an input takes rows with the given columns: nil if it takes them as they are, and false if it cannot.
+// RefitOf returns how an input converts rows that were sent with the given columns. The Refit is nil if the rows need no
+// conversion, and ok is false if they cannot be converted.
 func (p *Plan) RefitOf(in Input, sent []layout.Column) (_ *Refit, ok bool) {
 	n := in.Node
 	r := &Refit{Sent: &columnar.Schema{}}
@@ -63,7 +65,7 @@ func (p *Plan) RefitOf(in Input, sent []layout.Column) (_ *Refit, ok bool) {
 	case n.Op.ByCommit:
 		return nil, false
 	case slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return slices.Contains(f.Keyed, n) }):
-		return nil, false // an operator sends while it drains, and its rows could not be told from the earlier ones
+		return nil, false // a keyed operator still sends while it drains, and its rows would look like the earlier version's
 	case r.Missing == nil:
 		return r, true
 	}
@@ -71,8 +73,8 @@ func (p *Plan) RefitOf(in Input, sent []layout.Column) (_ *Refit, ok bool) {
 	return r, r.Path != nil && n.Op.Positions
 }
 
-// pathFromTopic returns the only path from the topic of a stream to an input. It returns nil unless each record
-// becomes at most one row on it, and always the same.
+// pathFromTopic returns the only path from a stream's source topic to an input. It returns nil unless the path turns
+// each record into at most one row, and always into the same row.
 func (p *Plan) pathFromTopic(input []dsl.Edge) (path []dsl.Edge) {
 	for len(input) == 1 && !CarriesRejected(input[0]) {
 		path = slices.Insert(path, 0, input[0])

@@ -7,16 +7,18 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// WritesVersions reports whether a table's sink gets every version of a key, and not only the last of each epoch. A join
-// by time in another pipeline needs them. They cost a record for each row, so only on_silence: wait asks for them.
+// WritesVersions reports whether a table's sink gets every version of a key, and not only the last version in each
+// epoch. A join by time in a downstream pipeline needs all versions. They cost a record for each row, so they are
+// written only if the sources have `on_silence: wait`.
 func (p *Plan) WritesVersions(sink *dsl.Node) bool {
 	all := p.FragmentsOf(sink)
 	return sink.Table != nil && len(all) == 1 && p.EmitsVersions(all[0])
 }
 
-// EmitsVersions reports whether the head of a fragment is a table all of whose consumers can take its versions.
+// EmitsVersions reports whether the head of a fragment emits a table whose consumers can all accept every version of a
+// key.
 func (p *Plan) EmitsVersions(f *Fragment) bool {
-	if slices.ContainsFunc(f.Nodes, dropsRows) { // a version that is dropped would not end an older one that arrives after it
+	if slices.ContainsFunc(f.Nodes, dropsRows) { // a dropped version would not supersede an older version that arrives after it
 		return false
 	}
 	tables := slices.DeleteFunc(slices.Clone(f.Sinks), func(n *dsl.Node) bool { return n.Schema == dsl.ErrorSchema })

@@ -9,8 +9,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// CarriesWatermark reports whether a sink writes to topics whose readers can use its watermark. The time of
-// arrival counts only if a column shows it, and late rows are behind any watermark.
+// CarriesWatermark reports whether a sink writes to topics whose readers can use its watermark. A watermark by the time
+// of arrival is usable only if a column shows that time. A sink of late rows has none, since they are behind any
+// watermark.
 func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
 	if n.Kind != dsl.Sink || n.Sink.Topic+n.Sink.TopicPrefix == "" {
 		return false
@@ -28,7 +29,8 @@ func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
 	if n.Table == nil {
 		return n.HasEventTime
 	}
-	// A table's rows have no event time. But the latest rows of a stream still show it in their column.
+	// A table's rows have no event time. But a table that keeps the latest rows of a stream still shows that time in a
+	// column.
 	isOther := func(f *Fragment) bool { return f.Head.Op == nil || !f.Head.Op.RisingTimes }
 	return column != "" && !slices.ContainsFunc(p.FragmentsOf(n), isOther) && !slices.ContainsFunc(sources, p.IsTableSource)
 }
@@ -38,8 +40,8 @@ func (p *Plan) FragmentsOf(sink *dsl.Node) []*Fragment {
 	return slices.DeleteFunc(slices.Concat(p.Sources, p.Stages), func(f *Fragment) bool { return !slices.Contains(f.Sinks, sink) })
 }
 
-// OrderOf returns what the plan tells of the rows that some sinks write to one topic. Its Disorder is that of a
-// pipeline which follows no other.
+// OrderOf returns what the plan guarantees about the order of the rows that the given sinks write to one topic. The
+// result's Disorder assumes that this pipeline has no upstream pipeline.
 func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
 	order := sinkwatermark.Order{Flags: sinkwatermark.NoneLate | sinkwatermark.ByRows}
 	var settings []int64
@@ -77,13 +79,15 @@ func (p *Plan) OrderOf(sinks []*dsl.Node) sinkwatermark.Order {
 	return order
 }
 
-// EmptyHeader returns a tag that only names the writer. No reader's watermark heeds a table without a time column.
+// EmptyHeader returns a watermark header that only names the writer. It describes a table without a time column, which
+// moves no reader's watermark.
 func (p *Plan) EmptyHeader(sink *dsl.Node) sinkwatermark.HeaderValue {
 	writer := sinkwatermark.Writer{Pipeline: p.Graph.Name, Target: sinkwatermark.TargetOf(sink.Sink.Topic + sink.Sink.TopicPrefix)}
 	return sinkwatermark.HeaderValue{Writer: writer, Watermark: columnar.MinTime, Time: columnar.MinTime, Order: sinkwatermark.Order{Flags: sinkwatermark.Table}}
 }
 
-// RefreshHeader returns the tag of the batches with which a refresh writes a table's sink. It moves no reader's watermark.
+// RefreshHeader returns the watermark header for the batches of a refresh, which writes all rows of a table to its sink
+// again. The header moves no reader's watermark.
 func (p *Plan) RefreshHeader(sink *dsl.Node) sinkwatermark.HeaderValue {
 	tag := p.EmptyHeader(sink)
 	if p.CarriesWatermark(sink) {
@@ -93,16 +97,17 @@ func (p *Plan) RefreshHeader(sink *dsl.Node) sinkwatermark.HeaderValue {
 	return tag
 }
 
-// movesByRows reports whether a source is a topic whose watermark follows neither the clock nor another source. Only
-// a keyed operator can ask for that.
+// movesByRows reports whether a source reads a topic, and its watermark follows neither the clock nor another source. An
+// idle source's watermark follows either only if the source feeds a keyed operator.
 func (p *Plan) movesByRows(source *dsl.Node) bool {
 	isKeyed := func(f *Fragment) bool { return f.Head == source && len(f.Keyed) > 0 }
 	t := source.EventTime
 	return p.SourceTopic(source) != "" && !t.Arrival && (t.Waits || t.Idle == 0 || !slices.ContainsFunc(p.Sources, isKeyed))
 }
 
-// KeepsSplitOrder reports whether a sink gets the rows of one source, each split in its order. Branches
-// that merge again each deliver their part of a batch in turn, unless the sink forwards records.
+// KeepsSplitOrder reports whether a sink gets the rows of one source, with each split's rows in their original order.
+// Branches that merge again break that order, since each delivers its part of a batch in turn, unless the sink forwards
+// records.
 func (p *Plan) KeepsSplitOrder(sink *dsl.Node) bool {
 	all := p.FragmentsOf(sink)
 	if len(all) != 1 || all[0].Head.Kind != dsl.Source {

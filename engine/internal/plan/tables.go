@@ -8,10 +8,10 @@ import (
 	"github.com/millrace/millrace/operators"
 )
 
-// TablePath is the way of a table from the node that stores it to one input of its reader.
+// TablePath is the path of a table from the node that stores it to one input of its reader.
 type TablePath struct {
 	Origin *dsl.Node  // a keyed operator, or the source whose raw changes are read
-	Edges  []dsl.Edge // the first leaves origin, the last ends at the reader
+	Edges  []dsl.Edge // the first edge leaves Origin, and the last ends at the reader
 }
 
 // PathsTo follows a table's edges upstream, through the operators that store nothing. It returns a path
@@ -29,7 +29,8 @@ func PathsTo(edges ...dsl.Edge) (paths []TablePath) {
 	return paths
 }
 
-// PathTo returns the path of a table that has a key, as that of a sink does. Such a table is not merged.
+// PathTo returns the path of a table that has a key, such as the table of a sink. Such a table is not merged, so it has
+// only one path.
 func PathTo(e dsl.Edge) TablePath { return PathsTo(e)[0] }
 
 // Origins returns the origins of the tables that a keyed operator must have seen in full.
@@ -50,7 +51,7 @@ func passesTable(n *dsl.Node) bool {
 	return !CarriesRejected(in) && (in.From.Table != nil || in.From.Kind == dsl.Source || passesTable(in.From))
 }
 
-// steps returns the operators between origin and the reader, in order.
+// steps returns the operators between Origin and the reader, in order.
 func (t TablePath) steps() []*dsl.Node {
 	var steps []*dsl.Node
 	for _, e := range t.Edges[1:] {
@@ -59,20 +60,20 @@ func (t TablePath) steps() []*dsl.Node {
 	return steps
 }
 
-// KeepsKey reports whether the reader's key columns are those of origin, in the same order.
+// KeepsKey reports whether the reader's key columns are the key columns of Origin, in the same order.
 func (t TablePath) KeepsKey() bool {
 	return t.Edges[0].Port == MainPort && !slices.ContainsFunc(t.steps(), func(n *dsl.Node) bool { return n.Op.Table != nil && !n.Op.Regroups })
 }
 
-// ReadsOnlyTables reports whether every input of a keyed operator is the table of another.
+// ReadsOnlyTables reports whether every input of a keyed operator is the table of another keyed operator.
 func ReadsOnlyTables(n *dsl.Node) bool {
 	return !slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
 		return CarriesRejected(edges[0]) || edges[0].From.Table == nil || !Keyed(PathTo(edges[0]).Origin)
 	})
 }
 
-// KeyColumns returns where the key of a sink's table is in the rows that it receives. The column that
-// places a row in the target counts as a part of it.
+// KeyColumns returns the indexes of the key columns in the rows that a table's sink receives. The column that places a
+// row in the target (PlacedBy) counts as part of the key.
 func KeyColumns(sink *dsl.Node) []int {
 	var key []int
 	for _, name := range sink.Table.Key {
@@ -89,8 +90,8 @@ func (p *Plan) TableSinks() []*dsl.Node {
 	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Table == nil })
 }
 
-// SideFragment returns the fragment that leads from a table to one of its sinks, past every other
-// reader. Rows that fail in it reach the sinks of the error port, but no keyed operator.
+// SideFragment returns the fragment that leads from a table to one of its sinks, and to no other reader. Rows that fail
+// in the fragment reach the sinks of the error port, but no keyed operator.
 func (p *Plan) SideFragment(sink *dsl.Node) *Fragment {
 	path := PathTo(sink.Inputs[0][0])
 	members := map[*dsl.Node]bool{}
@@ -134,7 +135,8 @@ func (p *Plan) addErrorHandlers(n *dsl.Node, found map[*dsl.Node]bool) {
 	follow(route)
 }
 
-// InputKinds reports whether the fragment feeds n with stream rows, raw changes, a computed table.
+// InputKinds reports which kinds of input the fragment sends to n: the rows of a stream, a source's raw table changes,
+// or a table that an operator computes.
 func (f *Fragment) InputKinds(n *dsl.Node) (stream, changes, table bool) {
 	for i, edges := range n.Inputs {
 		for _, e := range edges {
@@ -156,7 +158,7 @@ func EmitsChanges(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Emit
 // IsTable reports whether an edge carries a table that an operator emits.
 func IsTable(e dsl.Edge) bool { return !CarriesRejected(e) && e.From.Table != nil }
 
-// JoinsTable reports whether a node has both a stream and a table as inputs, and keeps to the stream's time.
+// JoinsTable reports whether a node has both a stream and a table as inputs, and follows the stream's watermark.
 func JoinsTable(n *dsl.Node) bool {
 	tables, streams := len(n.Op.Changes) > 0, false
 	for _, edges := range n.Inputs {
@@ -179,7 +181,8 @@ func Implements[I any](n *dsl.Node) bool {
 	return ok
 }
 
-// As returns an instance of an operator that is not open, if it has the optional interface I.
+// As creates an instance of an operator, without opening it, and returns the instance if it has the optional interface
+// I.
 func As[I any](n *dsl.Node) (I, bool) {
 	op, err := n.Op.New()
 	as, ok := op.(I)
@@ -191,7 +194,7 @@ func (p *Plan) IsTableSource(source *dsl.Node) bool {
 	return p.Tables[source] || slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return slices.Contains(f.Head.TableInputs(), source) })
 }
 
-// ReadsAgain reports whether a source makes up for lost changes with new snapshots.
+// ReadsAgain reports whether a source recovers from lost changes by reading a new snapshot.
 func ReadsAgain(source *dsl.Node) bool {
 	return source.Source.ReplaysAhead || dbcopy.OriginOf(source.Source) != nil
 }

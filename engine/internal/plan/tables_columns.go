@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// Results returns the origin's stage that computes its results, if it has one, and the rest of the path. The first
-// edge of that has the table's columns as the file names them.
+// Results returns the stateless operator that computes the origin's results (operators.Plan.After), or nil if there is
+// none, and the rest of the path. The first edge of rest has the table's columns as the pipeline file names them.
 func (t TablePath) Results() (stage *dsl.Node, rest TablePath) {
 	if len(t.Edges) > 1 && t.Origin.Op != nil && t.Edges[1].From.Op == t.Origin.Op.After {
 		return t.Edges[1].From, TablePath{t.Origin, t.Edges[1:]}
@@ -16,7 +16,7 @@ func (t TablePath) Results() (stage *dsl.Node, rest TablePath) {
 	return nil, t
 }
 
-// Carries returns the table's column that reaches the reader unchanged under a name, or "".
+// Carries returns the origin's column that reaches the reader unchanged under the given name, or "".
 func (t TablePath) Carries(name string) string {
 	_, rest := t.Results()
 	for _, n := range slices.Backward(rest.steps()) {
@@ -35,7 +35,8 @@ func carriedBy(n *dsl.Node, name string) string {
 	return ""
 }
 
-// Uses returns the table's columns that decide which rows reach the reader, and what they have in some columns.
+// Uses returns the origin's columns that decide which rows reach the reader, and which values these rows have in the
+// named columns.
 func (t TablePath) Uses(names []string) []string {
 	_, rest := t.Results()
 	for _, n := range slices.Backward(rest.steps()) {
@@ -53,7 +54,7 @@ func (t TablePath) Uses(names []string) []string {
 	return names
 }
 
-// Needs returns the columns of an input that a keyed operator, or anything behind it, reads.
+// Needs returns the columns of an input that a keyed operator, or any node downstream of it, reads.
 func Needs(n *dsl.Node, input int) []string {
 	if input < len(n.Needs) && n.Needs[input] != nil {
 		return n.Needs[input]
@@ -61,7 +62,8 @@ func Needs(n *dsl.Node, input int) []string {
 	return n.Inputs[input][0].Schema().Names()
 }
 
-// ColumnsUsed returns the columns of a table on which the state of a keyed operator depends, if it reads that table.
+// ColumnsUsed returns the columns of a table on which the state of the keyed operator reader depends. It returns nil if
+// the operator does not read that table.
 func ColumnsUsed(reader, table *dsl.Node) (names []string) {
 	for i, edges := range reader.Inputs {
 		if !IsTable(edges[0]) {
@@ -76,13 +78,13 @@ func ColumnsUsed(reader, table *dsl.Node) (names []string) {
 	return names
 }
 
-// IsWindowTable reports whether a node emits a table of windows, and has only the open ones in its state.
+// IsWindowTable reports whether a node emits a table of windows, and has only the open windows in its state.
 func IsWindowTable(n *dsl.Node) bool {
 	return Forgets(n) || Keyed(n) && n.Table != nil && Implements[operator.WindowTable](n)
 }
 
-// ChangesAt returns the table source whose raw changes arrive at an input of a keyed operator, or nil. That
-// operator is a join, or the source's own table.
+// ChangesAt returns the table source whose raw changes arrive at an input of a keyed operator, or nil. That operator is
+// a join, or the source's own `table` operator.
 func ChangesAt(n *dsl.Node, input int) *dsl.Node {
 	if from := n.Inputs[input][0].From; from != nil && from.Kind == dsl.Source && slices.Contains(n.TableInputs(), from) && n.Op.Changes == nil {
 		return from
@@ -90,7 +92,8 @@ func ChangesAt(n *dsl.Node, input int) *dsl.Node {
 	return n.ChangeSource(input)
 }
 
-// MayStoreRows reports whether a keyed operator is an operator.Lister. Only tables and joins are, so no other is instantiated to find out.
+// MayStoreRows reports whether a keyed operator is an operator.Lister. Only tables and joins are, so no other operator
+// is instantiated to find out.
 func MayStoreRows(n *dsl.Node) bool {
 	return (n.Table != nil || len(n.Inputs) > 1) && Implements[operator.Lister](n)
 }

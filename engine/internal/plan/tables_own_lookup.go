@@ -6,15 +6,17 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// OwnTablePath is the way from the sources of a lookup's stream to its table.
+// OwnTablePath describes a lookup join whose table is computed from the same source as its stream. It is the path from
+// that source to the join's table input.
 type OwnTablePath struct {
-	Operators []*dsl.Node // the keyed ones
-	// Epochs is how long the longest way takes among several shards, without steps: an epoch for each keyed
-	// operator, and the Epochs of the lookups among them.
+	Operators []*dsl.Node // the keyed operators on the path
+	// Epochs is how many epochs a row needs for the longest path in a pipeline of several shards, unless results are
+	// divided into steps: one epoch for each keyed operator, plus the Epochs of the lookup joins among them.
 	Epochs int
 }
 
-// OwnTablePath returns the path of an operator, and false unless that is a lookup of which one source feeds both inputs.
+// OwnTablePath returns the path of an operator. It returns false unless the operator is a lookup join and some source
+// feeds both its stream and its table.
 func (p *Plan) OwnTablePath(n *dsl.Node) (OwnTablePath, bool) {
 	p.findOwnTables.Do(func() {
 		p.ownTables = map[*dsl.Node]OwnTablePath{}
@@ -44,7 +46,7 @@ func (p *Plan) addOwnTable(lookup *dsl.Node) {
 	if len(shared) == 0 {
 		return
 	}
-	sends := map[*dsl.Node]bool{lookup: true} // its barriers reach the lookup; late rows bypass an operator's tasks
+	sends := map[*dsl.Node]bool{lookup: true} // the nodes whose barriers reach the lookup; late rows bypass an operator's tasks
 	for _, f := range slices.Backward(p.Stages) {
 		sends[f.Head] = sends[f.Head] || slices.ContainsFunc(f.Keyed, func(n *dsl.Node) bool { return sends[n] })
 	}

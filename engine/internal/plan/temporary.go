@@ -8,6 +8,9 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
+// A temporary plan's state ends with the run. If its input is bounded, an operator whose results nobody needs earlier
+// can be silent: it emits only its final rows, at the end of input. See docs/internals/bounded-joins.md.
+
 // NewTemporary returns a plan whose state ends with the run. Its Graph can be a copy of g. With endsEarly, no
 // stream that reaches a sink waits for the end of input.
 func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
@@ -28,8 +31,9 @@ func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 	return p
 }
 
-// scanPosition returns where an operator.Silencer belongs among the earlier silent operators: ahead of the last joins, unless
-// they feed it. Their results could evict its state, which costs far more per row than to evict a join's blocks.
+// scanPosition returns the index at which an operator.Silencer is inserted among the earlier silent operators, which is
+// the order in which they emit. It goes ahead of the last joins, unless they feed it. The joins' results could evict its
+// state from memory, which costs far more per row than evicting a join's blocks.
 func scanPosition(g *dsl.Graph, n *dsl.Node, earlier []*dsl.Node) int {
 	at, feeds := len(earlier), Feeding(g, n)
 	for at > 0 && len(earlier[at-1].Inputs) > 1 && !feeds[earlier[at-1]] && !feeds[nil] {
@@ -73,13 +77,15 @@ func (p *Plan) streamsToSink(n *dsl.Node) bool {
 	})
 }
 
-// onlyInserts reports whether all tables that an operator reads come from silent ones.
+// onlyInserts reports whether all tables that an operator reads come from silent operators. Such tables never retract a
+// row.
 func onlyInserts(n *dsl.Node, silent []*dsl.Node) bool {
 	tables := slices.DeleteFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool { return !IsTable(e) })
 	return !slices.ContainsFunc(PathsTo(tables...), func(path TablePath) bool { return !slices.Contains(silent, path.Origin) })
 }
 
-// hasOwnPositions reports whether each row that reaches a node is the only one of a source's record.
+// hasOwnPositions reports whether each row that reaches a node has a source position of its own, because no record
+// becomes several rows on the way.
 func hasOwnPositions(n *dsl.Node) bool {
 	edges := slices.Concat(n.Inputs...)
 	if len(edges) != 1 || CarriesRejected(edges[0]) {
@@ -97,8 +103,8 @@ func (p *Plan) IgnoresKeys(n *dsl.Node) bool {
 	return slices.Contains(p.Silent, n) && n.ByWindow == nil && Implements[operator.KeyIgnorer](n)
 }
 
-// HoldsTable reports whether a sink's table waits in its ledger for the end of input. That keeps the changes
-// of a table that is not silent from the sink.
+// HoldsTable reports whether a sink's table waits in the sink's ledger until the end of input; see package ledger. The
+// sink then gets only the final rows, although the operator that computes the table is not silent.
 func (p *Plan) HoldsTable(sink *dsl.Node) bool {
 	return p.Temporary && p.Graph.Bounded() && sink.Table != nil && !slices.Contains(p.Silent, PathTo(sink.Inputs[0][0]).Origin)
 }

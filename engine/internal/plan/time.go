@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// JoinedStreams returns the sources of the streams that are joined with a table source's changes.
-// Any other source of its group can be quiet for months.
+// JoinedStreams returns the sources of the streams that are joined with a table source's changes. The other sources of
+// the table's group are left out, since they can be quiet for months.
 func (p *Plan) JoinedStreams(source *dsl.Node) map[*dsl.Node]bool {
 	peers := map[*dsl.Node]bool{}
 	feeds := map[*dsl.Node]bool{} // the node's rows reach such a join as a stream
@@ -49,8 +49,8 @@ func ancestors(n *dsl.Node, follow func(n *dsl.Node, input int) bool) map[*dsl.N
 	return found
 }
 
-// UndecidedSources returns the sources whose rows can be late when they leave a fragment's head, because no operator
-// has decided that yet.
+// UndecidedSources returns the sources whose rows can still be late when they leave a fragment's head, because no
+// operator so far has checked their lateness.
 func (p *Plan) UndecidedSources(head *dsl.Node) map[*dsl.Node]bool {
 	sources := ancestors(head, func(n *dsl.Node, input int) bool { return n.Op != nil && n.Op.PassesTimes() && !IsTableInput(n, input) })
 	sources[head] = true
@@ -135,8 +135,9 @@ func HasClockTimers(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock &&
 // FiltersByClock reports whether an operator emits a table whose rows enter and leave by the clock.
 func FiltersByClock(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock && n.Table != nil }
 
-// FirstKept returns the earliest event time of the stream's rows that a filter by the clock holds at some time, in
-// state of a layout. It is MinTime for any other operator, and if no bound is on the event time.
+// FirstKept returns the earliest event time of the stream's rows that a filter on now() still holds at the time now,
+// given the layout of its state. It returns MinTime for any other operator, and if the filter has no bound on the event
+// time.
 func FirstKept(n *dsl.Node, layout string, now int64) int64 {
 	first := columnar.MinTime
 	if !FiltersByClock(n) || IsTableInput(n, 0) {
@@ -151,7 +152,7 @@ func FirstKept(n *dsl.Node, layout string, now int64) int64 {
 	for column, t := range filter.FirstKept(layout, now) {
 		switch {
 		case dated == "":
-		case column == dating.End: // one above the event time
+		case column == dating.End: // this column is one microsecond above the event time
 			first = max(first, t-1)
 		case column == dated, column == dating.Start:
 			first = max(first, t)
@@ -160,7 +161,7 @@ func FirstKept(n *dsl.Node, layout string, now int64) int64 {
 	return first
 }
 
-// PausedFor returns, by source, the lookups for whose tables it pauses.
+// PausedFor returns, by source, the lookup joins that must load their tables before the source is read.
 func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {
 	awaited, streams := map[*dsl.Node]bool{}, map[*dsl.Node]map[*dsl.Node]bool{}
 	for _, f := range p.Stages {
@@ -188,15 +189,15 @@ func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {
 	return paused
 }
 
-// ReleasesAtEnd reports whether the splits of a source are released as soon as they end. A reference
-// file always is, since it has no times.
+// ReleasesAtEnd reports whether a split of a source stops holding the watermark back as soon as the split ends. A
+// reference file always does, since it has no event times.
 func (p *Plan) ReleasesAtEnd(source *dsl.Node) bool {
 	return !p.Graph.Bounded() || p.Tables[source] && source.Source.Whole
 }
 
-// KeepsOwnWatermarks reports whether the splits of a bounded source never take the watermark of others. A table dates
-// a row no earlier than its split's watermark, so an old row that is appended would then replace newer ones. That
-// price is paid only where an operator waits for the watermark.
+// KeepsOwnWatermarks reports whether the splits of a bounded source never adopt the watermark of other splits. A table
+// dates a row no earlier than its split's watermark. With an adopted watermark, an old row that is appended to a file
+// would therefore replace newer rows. That risk is accepted only where an operator waits for the watermark.
 func (p *Plan) KeepsOwnWatermarks(source *dsl.Node) bool {
 	if !source.Source.Bounded || source.EventTime == nil || source.EventTime.Arrival || p.Tables[source] {
 		return false
@@ -214,8 +215,8 @@ func (p *Plan) KeepsOwnWatermarks(source *dsl.Node) bool {
 	return feedsTable
 }
 
-// NeedsReplacedRecords reports whether compaction of a source's topic can change results. A table needs an older
-// row only for a join by time.
+// NeedsReplacedRecords reports whether compaction of a source's topic can change results. A table needs the replaced
+// records of a key only for a join by time.
 func (p *Plan) NeedsReplacedRecords(source *dsl.Node) bool {
 	return !p.IsTableSource(source) || p.JoinsByTime(source)
 }
@@ -225,7 +226,8 @@ func (p *Plan) JoinsByTime(source *dsl.Node) bool {
 	return slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return f.Head.ReadsChanges(source) && !f.Head.Op.Lookup })
 }
 
-// HasSnapshot reports whether what a source holds at its first start counts as valid since ever in such a join.
+// HasSnapshot reports whether a join by time treats the rows that a source holds at its first start as valid from the
+// beginning of time.
 func (p *Plan) HasSnapshot(source *dsl.Node) bool { return !source.History && p.JoinsByTime(source) }
 
 // SourcesOf returns the sources upstream of a node.
@@ -239,15 +241,15 @@ func DatesChanges(n *dsl.Node) bool {
 	return n.Kind == dsl.Operator && n.Op.EmitsChanges && n.HasEventTime
 }
 
-// DatedBy returns the operators that date changes, among n and those whose streams reach it.
+// DatedBy returns the operators for which DatesChanges holds, among n and the nodes whose streams reach n.
 func DatedBy(n *dsl.Node) []*dsl.Node {
 	found := ancestors(n, func(m *dsl.Node, input int) bool { return !IsTableInput(m, input) })
 	found[n] = true
 	return slices.DeleteFunc(slices.Collect(maps.Keys(found)), func(m *dsl.Node) bool { return !DatesChanges(m) })
 }
 
-// WatermarkDelays returns the streams with event time whose watermarks reach a node. For each it has by how many
-// microseconds the operators in between hold the watermark back, at most.
+// WatermarkDelays returns the stream sources with event time whose watermarks reach a node. Each maps to the most
+// microseconds by which the operators in between hold its watermark back.
 func (p *Plan) WatermarkDelays(to *dsl.Node) map[*dsl.Node]int64 {
 	delays := p.delays(to, func(*dsl.Node, int) bool { return false })
 	maps.DeleteFunc(delays, func(n *dsl.Node, _ int64) bool { return p.Tables[n] })
@@ -263,7 +265,8 @@ func (p *Plan) TableDelays(to *dsl.Node) map[*dsl.Node]int64 {
 	return delays
 }
 
-// delays returns the delay of each source with event time. It passes the table of a join only if followsTable accepts that input.
+// delays returns the watermark delay of each upstream source with event time. The search follows the table input of a
+// join only if followsTable accepts that input.
 func (p *Plan) delays(to *dsl.Node, followsTable func(n *dsl.Node, input int) bool) map[*dsl.Node]int64 {
 	delays := map[*dsl.Node]int64{to: 0}
 	for _, n := range slices.Backward(p.Graph.Nodes) {

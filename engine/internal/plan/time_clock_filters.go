@@ -6,11 +6,12 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// MetBy returns the hops by which other input meets the rows of a filter by the clock, in a join or behind a union. A
-// ticket that the filter lets pass is overdue only if no reply waits there. It returns nil for any other operator.
+// MetBy returns the hops by which other input meets the rows of a filter on now(), in a join or downstream of a union.
+// The filter's clock must wait for these hops: for example, a ticket that the filter lets pass is overdue only if no
+// reply is still on its way to the join. MetBy returns nil for any other operator.
 //
-// The stream of a lookup is left out: it sees the table of the present, however old its rows are. So is any input that
-// waits for such a table to load, since the table would wait for that input in turn.
+// The stream of a lookup join is left out: it sees the table of the present, however old its rows are. Any input that
+// waits for such a table to load is left out too, since the table would wait for that input in turn.
 func (p *Plan) MetBy(filter *dsl.Node) (hops []Hop) {
 	if !FiltersByClock(filter) {
 		return nil
@@ -31,7 +32,8 @@ func (p *Plan) MetBy(filter *dsl.Node) (hops []Hop) {
 	return hops
 }
 
-// waitingForClock returns the nodes that get no rows until a lookup's table has loaded which an operator with a clock feeds.
+// waitingForClock returns the nodes that get no rows until a lookup join has loaded its table, for the lookup joins
+// downstream of an operator that reads the clock.
 func (p *Plan) waitingForClock() map[*dsl.Node]bool {
 	timed, waiting := map[*dsl.Node]bool{}, map[*dsl.Node]bool{}
 	paused := p.PausedFor()
@@ -46,7 +48,7 @@ func (p *Plan) waitingForClock() map[*dsl.Node]bool {
 	return waiting
 }
 
-// SourcesBehind returns the sources whose rows can pass some hops.
+// SourcesBehind returns the sources whose rows can pass any of the hops.
 func SourcesBehind(hops []Hop) (sources []*dsl.Node) {
 	for _, hop := range hops {
 		for _, n := range append(SourcesOf(hop.From.Head), hop.From.Head) {

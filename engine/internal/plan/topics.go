@@ -27,8 +27,9 @@ func (p *Plan) StatusTopic() string { return p.Graph.Name + topicname.StatusSuff
 // ArrivalsTopic returns the name of the topic that holds the times at which records were read.
 func (p *Plan) ArrivalsTopic() string { return p.Graph.Name + topicname.ArrivalsSuffix }
 
-// RecordsArrivals reports whether the epochs record a source's times of arrival, so that a replay can repeat them. A column
-// must show that time, and offsets must name the rows. The table of a join is left out: its watermark follows the stream.
+// RecordsArrivals reports whether the epochs record a source's times of arrival, so that a replay can repeat them. That
+// requires a column that shows the time, and offsets that identify the rows. The table of a join is left out, since its
+// watermark follows the stream.
 func (p *Plan) RecordsArrivals(source *dsl.Node) bool {
 	return AddsTimeColumn(source) && source.EventTime.Arrival && p.SourceTopic(source) != "" && !p.Tables[source] && !p.Temporary
 }
@@ -38,7 +39,7 @@ func (p *Plan) HasArrivalsTopic() bool {
 	return slices.ContainsFunc(p.Sources, func(f *Fragment) bool { return p.RecordsArrivals(f.Head) })
 }
 
-// Topic says how a pipeline uses one topic.
+// Topic describes how a pipeline uses one topic.
 type Topic struct {
 	Name          string
 	Reads, Writes bool
@@ -60,7 +61,7 @@ func (p *Plan) DistributedTopics() []Topic {
 	return []Topic{Compacted(p.ShardsTopic()), Trimmed(p.ExchangeTopic())}
 }
 
-// Topics returns the internal topics, then those of the nodes in the graph's order.
+// Topics returns the internal topics, and then the topics of the nodes in the graph's order.
 func (p *Plan) Topics() []Topic {
 	all := []Topic{Compacted(p.SplitsTopic())}
 	if len(p.Stages) > 0 {
@@ -96,7 +97,7 @@ func NamedTopics(g *dsl.Graph) (topics []string) {
 	return topics
 }
 
-// ForwardedTo returns the topics whose records some sink forwards to the given one.
+// ForwardedTo returns the topics whose records some sink forwards to the given topic.
 func (p *Plan) ForwardedTo(topic string) (sources []string) {
 	for _, n := range p.Graph.Nodes {
 		if n.Kind == dsl.Sink && n.Sink.Topic == topic {
@@ -124,7 +125,7 @@ func (p *Plan) ListsOwnKeys(sink *dsl.Node) bool {
 	return (sink.Sink.Topic != "" || sink.Sink.Outbox != nil && sink.Sink.Outbox.Keys != nil) && !p.SharesTarget(sink)
 }
 
-// SharesTarget reports whether another sink writes to the target of this one.
+// SharesTarget reports whether another sink writes to the target of the given sink.
 func (p *Plan) SharesTarget(sink *dsl.Node) bool {
 	return Target(sink) != "" && slices.ContainsFunc(p.Graph.Nodes, func(n *dsl.Node) bool {
 		return n.Kind == dsl.Sink && n != sink && (n.Verb == sink.Verb && Target(n) == Target(sink) || topicname.InFamily(sink.Sink.Topic, n.Sink.TopicPrefix))

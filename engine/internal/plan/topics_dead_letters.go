@@ -23,8 +23,8 @@ func (p *Plan) SourceFragment(source *dsl.Node) *Fragment {
 	return p.Sources[slices.IndexFunc(p.Sources, func(f *Fragment) bool { return f.Head == source })]
 }
 
-// TableKey returns the key columns of a source that is a table, and nil for a stream. They are empty if no
-// operator keeps the table.
+// TableKey returns the key columns of a source that is a table, and nil for a stream. The result is empty but not nil if
+// no operator stores the table.
 func (p *Plan) TableKey(source *dsl.Node) []string {
 	for _, in := range p.Consumers[Port{source, MainPort}] {
 		if Keyed(in.Node) && in.Node.Name == source.Name+".table" {

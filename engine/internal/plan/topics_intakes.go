@@ -9,7 +9,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
-// Intake is a source's intake as an epoch has recorded it.
+// Intake is what an epoch has recorded of a source's intake: the internal topic that stores the records of a source that
+// cannot seek.
 type Intake struct {
 	Topic string
 	Read  int64 // the committed offset
@@ -23,13 +24,13 @@ func (p *Plan) Intakes() []*dsl.Node {
 	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return !HasIntake(n) })
 }
 
-// IntakeTopic returns the topic of the source with a stable name.
+// IntakeTopic returns the intake topic of the source with this stable name.
 func (p *Plan) IntakeTopic(stableName string) string {
 	return topicname.OfNode(p.Graph.Name, topicname.Intake, stableName)
 }
 
-// SourceTopic returns the topic that a source reads, which may be its intake, or "". It is safe for
-// concurrent use. Until NameIntake it takes the most likely stable name.
+// SourceTopic returns the topic that a source reads, which may be its intake, or "". It is safe for concurrent use.
+// Until NameIntake has been called, it assumes the source's most likely stable name.
 func (p *Plan) SourceTopic(source *dsl.Node) string {
 	if !HasIntake(source) {
 		return connectors.LogTopic(source.Source)
@@ -43,7 +44,8 @@ func (p *Plan) Indexed(source *dsl.Node) bool {
 	return connectors.LogTopic(source.Source) != "" && repeatable && !p.Temporary
 }
 
-// IntakeID returns the transactional ID of a source with an intake and one owner.
+// IntakeID returns the transactional ID with which the active worker writes a source's intake. Sources that receive on
+// every worker use none.
 func (p *Plan) IntakeID(source *dsl.Node) string {
 	return p.Graph.Name + "/intake/" + p.intakeName(source)
 }

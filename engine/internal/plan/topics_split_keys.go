@@ -1,12 +1,13 @@
 package plan
 
-// A source can have two records in the splits topic that belong to none of its splits. Earlier releases take them
-// for files that are gone.
+// A source can have two records in the splits topic that belong to none of its splits. Earlier releases mistake them for
+// deleted files.
 const (
-	// AllSplits has no position. Its watermark is a lower bound for the splits whose records are no newer, so that
-	// thousands of finished files follow the others without a record each.
+	// AllSplits names a record without a position. Its watermark is a lower bound for all splits whose own records are
+	// no newer. So the watermarks of thousands of finished files can rise without a new record for each file.
 	AllSplits = "(all files)"
-	// ForgottenSplits stands for the splits whose records were deleted. Its position is the source's summary of them,
-	// and its watermark the highest of theirs. So a replay still finds their gap, and its end.
+	// ForgottenSplits names a record that stands for the splits whose records were deleted. Its position is the source's
+	// summary of those splits, and its watermark is the highest of their watermarks. So a replay still finds the gap
+	// that they leave in the input, and where that gap ends.
 	ForgottenSplits = "(deleted files)"
 )

@@ -9,13 +9,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Forgets reports whether an operator reads tables of windows, and drops its state of those that are final.
+// Forgets reports whether an operator reads tables of windows, and drops its state for the windows that are final.
 func Forgets(n *dsl.Node) bool { return n.ByWindow.Forgets() }
 
 // KeepsAllRows reports whether a scan of a keyed operator's state gives its whole table.
 func KeepsAllRows(n *dsl.Node) bool { return !Forgets(n) && Scannable(n) }
 
-// TimingOf returns how an operator's state depends on event time, or nil. One that forgets follows its windows.
+// TimingOf returns how an operator's state depends on event time, or nil. An operator that Forgets has the timing of the
+// window operator that feeds it.
 func TimingOf(n *dsl.Node) *operators.Timing {
 	if Forgets(n) {
 		return n.ByWindow.Windows[0].Op.Timing
@@ -25,18 +26,18 @@ func TimingOf(n *dsl.Node) *operators.Timing {
 
 // WindowStart returns the start of the window that holds t, for an operator with dsl.ByWindow.
 func WindowStart(n *dsl.Node, t int64) int64 {
-	if t <= operators.SinceEver || t >= operators.Ever { // no calendar has it
+	if t <= operators.SinceEver || t >= operators.Ever { // these special times lie in no calendar
 		return t
 	}
 	start := t
-	for _, w := range n.ByWindow.Windows { // one of them may still have its former grid
+	for _, w := range n.ByWindow.Windows { // one of the window operators may still have its former grid
 		start = min(start, w.Op.Timing.FirstStart(t))
 	}
 	return start
 }
 
-// KeyTime returns a function that finds a time within the window of a key, for an operator with dsl.ByWindow.
-// Anything may follow the key.
+// KeyTime returns a function that decodes an encoded key, and returns a time within that key's window. The operator must
+// have dsl.ByWindow. The function ignores any bytes after the key.
 func KeyTime(n *dsl.Node) func(key []byte) int64 {
 	var before []columnar.Kind
 	input := n.Inputs[0][0].Schema()
@@ -44,12 +45,12 @@ func KeyTime(n *dsl.Node) func(key []byte) int64 {
 		before = append(before, input.Columns[input.Index(name)].Type.Kind)
 	}
 	return func(key []byte) int64 {
-		value := key[columnar.KeyLen(key, before)+1:] // after the byte that tells null
+		value := key[columnar.KeyLen(key, before)+1:] // skip the byte that marks null
 		return Within(columnar.FromOrderedInt64(binary.BigEndian.Uint64(value)), n.ByWindow.KeyIsEnd)
 	}
 }
 
-// WindowsFrom returns the rows of a table whose windows begin at or after start. Its key must hold the window.
+// WindowsFrom returns the rows of a table whose windows begin at or after start. The table's key must hold the window.
 func WindowsFrom(table *dsl.Node, b *columnar.Batch, start int64) *columnar.Batch {
 	column, isEnd := table.WindowKey()
 	bounds := columnar.Int64s(b.Cols[table.Schema.Index(column)])

@@ -2,10 +2,10 @@ package plan
 
 import "github.com/millrace/millrace/dsl"
 
-// Spared describes the final windows of an operator that its input can no longer complete. The sinks have their only
-// copy, so nothing emits them again or deletes them.
+// Spared describes the final windows of an operator that cannot be computed again, because part of their input is gone.
+// The sinks have the only copy of their results, so a rebuild or rewind neither emits them again nor deletes them.
 type Spared struct {
-	// Complete is the least start of a window whose rows are all there.
+	// Complete is the start of the earliest window whose input rows all still exist.
 	Complete int64 `json:"complete"`
 	// Open is the earliest event time that the operator still accepted. The windows that have ended by then are final.
 	Open int64 `json:"open"`
@@ -14,7 +14,7 @@ type Spared struct {
 // Before returns the time before which the spared windows begin.
 func (s Spared) Before() int64 { return min(s.Complete, s.Open) }
 
-// Windowed reports whether an operator emits the results of fixed windows or of sessions, and forgets the final ones.
+// Windowed reports whether an operator emits the results of fixed windows or of sessions, and forgets the final windows.
 func Windowed(n *dsl.Node) bool {
 	return Forgets(n) || Keyed(n) && n.Op.Timing != nil && (n.Op.Timing.Grid != "" || n.Op.Timing.Gap > 0)
 }

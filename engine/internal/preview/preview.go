@@ -94,7 +94,7 @@ func (r Renderer) Bytes(b []byte, limit int) (short []byte, truncated bool) {
 type writer struct {
 	Renderer
 	out       []byte
-	limit     int // of the next value
+	limit     int // the most bytes of the next value
 	truncated bool
 }
 

@@ -18,27 +18,28 @@ import (
 
 // Table describes rows that can be read by key. Callers share its slices, and must not modify them.
 type Table struct {
-	Name string                 // of a source, an operator, a port or a sink
+	Name string                 // the name of a source, an operator, a port or a sink
 	Key  []monitor.SampleColumn // the columns that Get takes; none if all rows have one key
-	// Columns omits those that nothing reads, where the pipeline does not store them.
+	// Columns omits the columns that nothing reads, where the pipeline does not store them.
 	Columns []monitor.SampleColumn
 	Windows bool // the rows are the current results of open windows
 	Unique  bool // a key has at most one row
-	// Metrics names its gauges for Prometheus; nil if it cannot be scraped.
+	// Metrics names the table's gauges for Prometheus; nil if the table cannot be scraped.
 	Metrics []string
 }
 
-// The values of route.input that are no inputs.
+// The values of route.input that stand for no input of the operator.
 const (
 	ownRows     = -1 - iota // an operator's own results
 	shownState              // operator.State.Shown
 	storedState             // operator.State.Stored
 )
 
-// route leads from the operator that stores rows to a port that carries them.
+// route is the path from the operator that stores a table's rows to the port that the user has named. A read repeats the
+// stateless operators on that path.
 type route struct {
 	store   *dsl.Node
-	input   int        // the input whose table store holds, or one of the constants above
+	input   int        // the input of store whose table it holds, or one of the constants above
 	steps   []dsl.Edge // the stateless operators on the way, each with the port that the rows leave by
 	schema  *columnar.Schema
 	key     []string
@@ -51,11 +52,11 @@ type route struct {
 type table struct {
 	Table
 	route
-	edge  dsl.Edge // carries the rows
+	edge  dsl.Edge // the edge that carries the rows
 	shown []int    // the columns of schema that are in Table.Columns
 }
 
-// catalog knows what each name in a pipeline file stands for.
+// catalog maps each name in a pipeline file to a readable table, or to the reason why it cannot be read.
 type catalog struct {
 	graph      *dsl.Graph
 	held       map[plan.Port]route // ports whose rows a downstream operator stores
@@ -89,8 +90,8 @@ func newCatalog(g *dsl.Graph) *catalog {
 	return c
 }
 
-// namesOf returns the names in a pipeline file, and the edges that carry the rows of each. A sink
-// yields to a source or an operator of the same name.
+// namesOf returns the names in a pipeline file, and the edges that carry the rows of each. If a sink has the name of a
+// source or an operator, the name stands for that source or operator.
 func namesOf(g *dsl.Graph) (names []string, edges map[string][]dsl.Edge) {
 	edges = map[string][]dsl.Edge{}
 	for _, n := range g.Nodes {
@@ -134,8 +135,8 @@ func (c *catalog) addHeld(n *dsl.Node) {
 	}
 }
 
-// addState adds the tables of a program's operator, and reports whether e leaves one. Only its own name
-// stands for its state: what lies downstream has its results.
+// addState adds the state tables of a Go program's operator, and reports whether e leaves such an operator. Only the
+// operator's own name stands for its state: the nodes downstream have its results.
 func (c *catalog) addState(e dsl.Edge) bool {
 	n := e.From
 	if n.Kind != dsl.Operator || !plan.Keyed(n) {
@@ -159,7 +160,7 @@ func newRoute(store *dsl.Node, input int, schema *columnar.Schema, key []string)
 	return r
 }
 
-// routeOf returns the route to the input of a reader, or why there is none.
+// routeOf returns the route to the input of the node named reader, or the reason why there is none.
 func (c *catalog) routeOf(reader string, inputs []dsl.Edge) (r route, why string) {
 	e := inputs[0]
 	if len(inputs) > 1 {
@@ -218,9 +219,9 @@ func (r route) through(e dsl.Edge) (next route, why string) {
 	next.key = nil
 	next.stored = map[string]bool{}
 	next.unique = r.unique && (n.Op.InPlace || n.Op.PassesThrough)
-	copies := map[string]string{} // by input column
+	copies := map[string]string{} // by input column, the output column that copies it
 	for _, col := range next.schema.Columns {
-		from := col.Name // an operator that declares nothing is taken to add columns
+		from := col.Name // an operator that declares nothing is assumed only to add columns
 		if len(n.Op.Through) > 0 {
 			from = n.Op.Through[0][col.Name]
 		}
@@ -244,7 +245,7 @@ func (r route) through(e dsl.Edge) (next route, why string) {
 
 func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
 	t := c.put(name, e, r, unused.On(e))
-	if query := e.From.PartOf; query == "" || !strings.HasPrefix(name, query+"__") { // the columns of a query's parts are generated
+	if query := e.From.PartOf; query == "" || !strings.HasPrefix(name, query+"__") { // the parts of a query are not listed, since their columns are generated
 		c.list = append(c.list, t)
 	}
 }

@@ -26,14 +26,14 @@ type TableError struct {
 	Message     string
 	Suggestions []string       // readable tables that the caller may have meant
 	Status      monitor.Status // set with ErrUnavailable
-	// Owner is set with ErrUnavailable if the key, or the cursor's next key, is not this worker's.
+	// Owner is set with ErrUnavailable if another worker owns the key, or the cursor's next key.
 	Owner *Owner
 }
 
 // Owner is the shard that has a key, and the worker that the group has chosen to run it.
 type Owner struct {
 	Shard   int
-	Worker  string // "" if the shard has none now
+	Worker  string // "" if the shard has no worker now
 	Console string // that worker's Options.Console
 }
 
@@ -45,7 +45,7 @@ func errorf(kind error, table, format string, args ...any) *TableError {
 	return &TableError{Kind: kind, Table: table, Message: fmt.Sprintf(format, args...)}
 }
 
-// errOtherWorker names the worker to ask instead.
+// errOtherWorker returns the error for a key that another worker owns. It names the worker to ask instead.
 func errOtherWorker(table string, status monitor.Status, owner *Owner) *TableError {
 	var why string
 	switch {

@@ -93,7 +93,7 @@ func appendText(col *columnar.Buffer, text string, zone *time.Location) error {
 	case columnar.Date:
 		v, err := scalar.ParseDate([]byte(text))
 		if err != nil {
-			return scalar.ErrNotDate // the advice in the others is for sources
+			return scalar.ErrNotDate // the other errors have advice that is meant for sources
 		}
 		col.AppendInt64(v)
 	default:

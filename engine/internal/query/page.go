@@ -18,11 +18,11 @@ import (
 
 // The limits of an answer.
 const (
-	maxKeyRows  = 10_000   // of one key: the most that top keeps
-	maxKeyBytes = 32 << 20 // of one key: twice the largest value in state
+	maxKeyRows  = 10_000   // rows of one key: the most that `top` keeps
+	maxKeyBytes = 32 << 20 // bytes of one key: twice the largest value in state
 	pageBytes   = 4 << 20  // a page ends with the key that exceeds this
-	pageKeys    = 16_384   // read for one page, however few of their rows pass a filter
-	listedKeys  = 128      // asked of an operator at once
+	pageKeys    = 16_384   // keys read for one page, however few of their rows pass a filter
+	listedKeys  = 128      // keys requested from an operator in one call
 )
 
 // errKeyFull stops an operator that has more rows for a key than an answer holds.
@@ -32,10 +32,10 @@ var errKeyFull = errors.New("the key has too many rows")
 type page struct {
 	rows      []json.RawMessage
 	bytes     int
-	keys      int // read so far
+	keys      int // the number of keys read so far
 	truncated bool
 
-	limit  int      // of a scan, in rows
+	limit  int      // the most rows of a scan
 	at     position // where a scan continues
 	gauges *gauges  // if not nil, it encodes the rows instead of JSON
 }
@@ -44,7 +44,8 @@ func (p *page) full() bool {
 	return len(p.rows) >= p.limit || p.bytes >= pageBytes || p.keys >= pageKeys
 }
 
-// taskRead is one visit to a task: it takes rows from the operator's state through a table's steps to a page.
+// taskRead is the part of a request that runs in one task. It passes rows from the operator's state through the table's
+// steps into a page.
 type taskRead struct {
 	*page
 	table  *table
@@ -54,11 +55,11 @@ type taskRead struct {
 	steps  []operators.Operator
 
 	encoder           codec.Encoder
-	schema            *columnar.Schema // of the columns that are shown
-	keyRows, keyBytes int              // of the current key
+	schema            *columnar.Schema // the columns that are shown
+	keyRows, keyBytes int              // the size of the current key's rows so far
 }
 
-// open prepares the reading. The caller must close it, also after an error.
+// open prepares the read. The caller must call close, also after an error.
 func (r *taskRead) open(op operators.Operator) error {
 	t := r.table
 	switch t.input {
@@ -121,8 +122,8 @@ func (r *taskRead) key(partition int32, key []byte) error {
 	return err
 }
 
-// scan adds keys until the page is full, the partition end is reached or the deadline has passed.
-// It always makes progress.
+// scan adds keys until the page is full, the state partition numbered end is reached or the deadline has passed. It
+// always makes progress.
 func (r *taskRead) scan(end int32, deadline time.Time) error {
 	for r.at.partition < end {
 		partition := r.at.partition
@@ -152,7 +153,7 @@ func (r *taskRead) scan(end int32, deadline time.Time) error {
 	return nil
 }
 
-// add renders rows. It skips those that JSON cannot express, as a sink would.
+// add renders rows. It skips the rows that JSON cannot express, as a sink would.
 func (r *taskRead) add(b *columnar.Batch) error {
 	shown := &columnar.Batch{Schema: r.schema, Rows: b.Rows, Sel: b.Sel}
 	for _, c := range r.table.shown {
@@ -176,8 +177,8 @@ func (r *taskRead) add(b *columnar.Batch) error {
 	return nil
 }
 
-// hidden returns text that a step has computed, without the values of environment variables. A
-// reader's right covers the changelog, which does not hold them.
+// hidden returns text that a step has computed, with the values of environment variables hidden. A caller is authorized
+// to read the changelog, which does not hold those values.
 func (r *taskRead) hidden(text *array.String, t columnar.Type) arrow.Array {
 	col := columnar.NewBuffer(t, text.Len())
 	for i := range text.Len() {

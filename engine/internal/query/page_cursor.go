@@ -16,7 +16,7 @@ type position struct {
 	from      []byte // the least key that was not read
 }
 
-// after returns the position behind a key, and behind all that begin with it.
+// after returns the position that follows a key, and all keys that begin with that key.
 func after(partition int32, key []byte) position {
 	if from := statestore.AfterPrefix(key); from != nil {
 		return position{partition, from}
@@ -24,7 +24,7 @@ func after(partition int32, key []byte) position {
 	return position{partition: partition + 1}
 }
 
-// A cursor is this, in base64:
+// A cursor encodes a position as these bytes, in base64:
 //
 //	checksum (4 bytes) | partition (4 bytes) | from
 //

@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/operators"
 )
 
-// errClosed ends the requests in the queue of a task that answers no more.
+// errClosed ends the requests in the queue of a task that has stopped answering.
 var errClosed = errors.New("the task has ended")
 
 // Queue holds the requests that wait for one task. Service bounds their number.
@@ -24,7 +24,8 @@ type Queue struct {
 	gets, scans []*request
 }
 
-// request is a caller's work for the task. Whoever removes it from the queue closes done, except the caller.
+// request is work that a caller asks the task to do. Answer or attach closes done after removing the request from the
+// queue. A caller that gives up removes it without closing done.
 type request struct {
 	run   func(op operators.Operator, deadline time.Time) error
 	done  chan struct{}
@@ -39,7 +40,7 @@ func NewQueue(wake func()) *Queue { return &Queue{wake: wake} }
 func (q *Queue) SetIdle(idle bool) { q.idle.Store(idle) }
 
 // Answer runs waiting requests for about the given time, and reports whether some remain. The
-// operator's state must be that of the last commit. Look-ups go first, but one scan always has its
+// operator's state must be as of the last commit. Look-ups go first, but one scan always has its
 // turn, so neither kind starves the other.
 func (q *Queue) Answer(op operators.Operator, budget time.Duration) (more bool) {
 	for _, list := range [...]*[]*request{&q.gets, &q.scans} {
@@ -71,7 +72,8 @@ func (q *Queue) pop(list *[]*request) (*request, *session) {
 	return r, q.session
 }
 
-// do has the task call run, and returns the epoch that it saw. If ctx ends first, run may still be called.
+// do queues run for the task and waits. It returns the epoch whose state run has read. If ctx ends first, run may still
+// be called.
 func (q *Queue) do(ctx context.Context, scan bool, run func(operators.Operator, time.Time) error) (epoch uint64, err error) {
 	r, list := &request{run: run, done: make(chan struct{})}, &q.gets
 	if scan {
@@ -96,7 +98,8 @@ func (q *Queue) do(ctx context.Context, scan bool, run func(operators.Operator, 
 	}
 }
 
-// attach lets the queue accept the requests of a session. With nil it ends those that wait.
+// attach lets the queue accept the requests of a session, or with nil of none. It ends all waiting requests with
+// errClosed.
 func (q *Queue) attach(s *session) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,12 +13,12 @@ import (
 // maxScrapeBytes bounds an answer whose keys are long.
 const maxScrapeBytes = 64 << 20
 
-// scrape is an answer to Prometheus under construction. It is whole or an error, because a series that is missing
-// looks like a key that was deleted.
+// scrape is an answer to Prometheus under construction. The answer is either complete or an error, because a missing
+// series looks like a key that was deleted.
 type scrape struct {
 	limit, series, size int
-	gauges              [][]byte          // the text of each, since its samples must stand together
-	tables              map[string]string // by gauge
+	gauges              [][]byte          // the text of each gauge, since the format requires a gauge's samples to stand together
+	tables              map[string]string // the table of each gauge, by the gauge's name
 }
 
 // Metrics returns this worker's rows of some tables in Prometheus's text format.

@@ -21,10 +21,10 @@ var (
 
 // gauges is a table as Prometheus sees it: a gauge for each column of numbers or bools, with the key as its labels.
 //
-// It is also the codec.Encoder of a scan for them. JSON would not do, since it has no row with NaN.
+// It is also the codec.Encoder for the rows of a scrape. JSON would not do, since it cannot express NaN.
 type gauges struct {
 	names, labels []string
-	values, keys  []int // their places in Table.Columns
+	values, keys  []int // the indexes in Table.Columns of the gauges, and of the labels
 }
 
 // gaugesOf returns a table's gauges, or why it has none.
@@ -65,7 +65,7 @@ func gaugesOf(pipeline string, t *table) (*gauges, error) {
 	return g, nil
 }
 
-// metricName returns a valid name for a metric or label. Prometheus reserves those that begin with two underscores.
+// metricName returns a valid name for a metric or label. Prometheus reserves the names that begin with two underscores.
 func metricName(text string) string {
 	name := notInNames.ReplaceAllString(strings.TrimRight(text, "()"), "_") // a query names a column count() or sum(x)
 	if name == "" || name[0] <= '9' || name[0] == '_' {
@@ -74,11 +74,11 @@ func metricName(text string) string {
 	return name
 }
 
-// Encode appends a line with the row's labels, and one for each gauge, which is empty for null.
+// Encode appends a line with the row's labels, and then a line for each gauge, which is empty for null.
 func (g *gauges) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, error) {
 	separator := '{'
 	for i, at := range g.keys {
-		if text := valueText(b, at, int(row)); text != "" { // Prometheus takes an empty label for an absent one
+		if text := valueText(b, at, int(row)); text != "" { // Prometheus treats an empty label as absent
 			dst, separator = fmt.Appendf(dst, `%c%s="%s"`, separator, g.labels[i], labelEscaper.Replace(text)), ','
 		}
 	}
@@ -101,7 +101,7 @@ func (g *gauges) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, error
 // Header implements codec.Encoder.
 func (*gauges) Header() []byte { return nil }
 
-// valueText returns a value as a key of the tables API has it, and "" for null.
+// valueText formats a value in the way that KeyValue.Text expects it, and returns "" for null.
 func valueText(b *columnar.Batch, column, row int) string {
 	values, t := b.Cols[column], b.Schema.Columns[column].Type
 	if values.IsNull(row) {

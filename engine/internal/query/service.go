@@ -38,7 +38,7 @@ type Rows struct {
 	Rows  []json.RawMessage // objects, as a sink with the format json writes them; never nil
 	Epoch uint64            // the committed epoch whose state they show
 	Next  string            // the cursor of a scan's next page, or "" after the last
-	// Truncated is set if a key has more than 10,000 rows or 32 MiB. The others are left out.
+	// Truncated is set if a key has more than 10,000 rows or 32 MiB. The key's further rows are left out.
 	Truncated bool
 }
 
@@ -70,14 +70,14 @@ type Stage struct {
 	Owner  []int32  // the task of each state partition, or -1 if another shard has it
 }
 
-// session is the time in which one set of a shard's tasks answers.
+// session is the period, from Open to Close, in which one set of a shard's tasks answers requests.
 type session struct {
 	stages map[*dsl.Node]Stage
 	epoch  func() uint64
 	lost   func() bool
 }
 
-// NewService returns a service that has no tasks yet. status explains that to callers.
+// NewService returns a service that has no tasks yet. It calls status to explain to callers why no task answers.
 func NewService(g *dsl.Graph, status func() monitor.Status) *Service {
 	return &Service{graph: g, status: status, catalog: sync.OnceValue(func() *catalog { return newCatalog(g) }),
 		gets: make(chan struct{}, maxGets), scans: make(chan struct{}, maxScans)}
@@ -91,7 +91,7 @@ func (s *Service) Open(shard int, stages map[*dsl.Node]Stage, epoch func() uint6
 	s.sessions.Store(shard, opened)
 }
 
-// Close takes the requests back from a shard's tasks. It may be called twice.
+// Close stops directing requests to a shard's tasks. Waiting requests are retried. It may be called twice.
 func (s *Service) Close(shard int) {
 	if closed, ok := s.sessions.LoadAndDelete(shard); ok {
 		closed.(*session).eachQueue(func(q *Queue) { q.attach(nil) })
@@ -194,7 +194,8 @@ func (p *page) answer(epoch uint64) Rows {
 	return Rows{Rows: append([]json.RawMessage{}, p.rows...), Epoch: epoch, Truncated: p.truncated}
 }
 
-// readAtOwner takes a place in a semaphore, and calls read with the stage that has a partition until its tasks have answered.
+// readAtOwner acquires a slot in the semaphore places, and calls read with the stage that owns a state partition. It
+// retries while the tasks are being replaced.
 func (s *Service) readAtOwner(ctx context.Context, t *table, partition int32, places chan struct{}, read func(Stage) (Rows, error)) (Rows, error) {
 	select {
 	case places <- struct{}{}:
@@ -217,7 +218,7 @@ func (s *Service) readAtOwner(ctx context.Context, t *table, partition int32, pl
 	return Rows{}, ctx.Err()
 }
 
-// sessionOf returns the session that answers for a partition, or nil. lost is set if its shard is still
+// sessionOf returns the session that answers for a partition, or nil. lost is set if the partition's shard is still
 // open, although the worker may have lost it.
 func (s *Service) sessionOf(t *table, partition int32) (_ *session, lost bool) {
 	for _, open := range s.sessions.Range {
@@ -232,10 +233,10 @@ func (s *Service) sessionOf(t *table, partition int32) (_ *session, lost bool) {
 	return nil, lost
 }
 
-// whyNotHere explains why no task has a partition, or returns nil if one is about to.
+// whyNotHere explains why no task of this worker has a partition, or returns nil if a task is about to get it.
 func (s *Service) whyNotHere(t *table, partition int32, lost bool) error {
 	status := s.status()
-	if lost && status == monitor.StatusRunning { // without the log, the shard can take long to end
+	if lost && status == monitor.StatusRunning { // a shard that cannot reach the log can take long to end
 		status = monitor.StatusRetrying
 	}
 	if s.Locate != nil && !monitor.Final(status) {
@@ -249,7 +250,8 @@ func (s *Service) whyNotHere(t *table, partition int32, lost bool) error {
 	return nil
 }
 
-// taskFunc returns the work of a task that reads into p. Its failures are the caller's, not the pipeline's.
+// taskFunc returns the function that a task runs to read into p. An error or a panic in it fails the request, not the
+// pipeline.
 func (s *Service) taskFunc(t *table, p *page, read func(r *taskRead, deadline time.Time) error) func(operators.Operator, time.Time) error {
 	return func(op operators.Operator, deadline time.Time) (err error) {
 		defer func() {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// unitBytes is the size up to which an item counts as one against the limits. A larger one counts
-// as several, so that one number bounds both items and bytes.
+// unitBytes is the size up to which an item counts as one against the limits. A larger item counts as several, so that
+// one number bounds both items and bytes.
 const unitBytes = 512
 
 func units(bytes int) int { return max(1, (bytes+unitBytes-1)/unitBytes) }
@@ -45,7 +45,7 @@ func (l *Limit) drain(n int) {
 //
 //  1. Only admitted items are built, so a flood costs a constant amount per Offer.
 //  2. Readers see an item after Commit, and never after Abort.
-//  3. The committed items, and those of each Writer, take at most Limit.Burst units, plus one item.
+//  3. The committed items, and the pending items of each Writer, take at most Limit.Burst units, plus one item.
 //  4. A reader gets each committed item once, or finds it counted as skipped.
 type Feed[T any] struct {
 	mu        sync.Mutex
@@ -73,7 +73,8 @@ type entry[T any] struct {
 	units int
 }
 
-// NewFeed returns a feed that is complete within l, and otherwise admits floodRate items a second.
+// NewFeed returns a feed that admits all items while they stay within the limit l, and otherwise floodRate items a
+// second.
 func NewFeed[T any](l Limit, floodRate int) *Feed[T] {
 	return &Feed[T]{limit: l, flood: Limit{Burst: floodRate, PerSecond: floodRate}}
 }
@@ -81,8 +82,8 @@ func NewFeed[T any](l Limit, floodRate int) *Feed[T] {
 // NewWriter returns a writer without pending items.
 func (f *Feed[T]) NewWriter() *Writer[T] { return &Writer[T]{feed: f} }
 
-// Offer adds n items, of which it builds and keeps the last that the limit admits. Items must
-// not change afterwards.
+// Offer adds n items. It builds and keeps only the last items, as many as the limit admits, and counts the others as
+// skipped. Items must not change afterwards.
 func (wr *Writer[T]) Offer(n int, build func(i int) (item T, bytes int)) {
 	f := wr.feed
 	f.mu.Lock()
@@ -130,8 +131,7 @@ func (wr *Writer[T]) Abort() {
 	wr.pending = window[T]{}
 }
 
-// Read returns the items after a cursor, how many others there were, and the next cursor. The
-// first cursor is 0.
+// Read returns the items after a cursor, how many items were skipped, and the next cursor. The first cursor is 0.
 func (f *Feed[T]) Read(after uint64) (items []T, skipped int64, next uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

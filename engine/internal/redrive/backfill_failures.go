@@ -15,21 +15,21 @@ import (
 // failuresBytes keeps Misses well within the size of one record. It is room for about 50 000 offsets.
 const failuresBytes = 512 << 10
 
-// Failures collects the rows that fail in the backfill of a rebuild or rewind. It is safe for concurrent use, and nil
-// collects nothing. A row counts once its epoch is kept, since another attempt may succeed.
+// Failures collects the rows that fail in the backfill of a rebuild or rewind. It is safe for concurrent use, and a nil
+// Failures collects nothing. A row counts only once EndEpoch keeps its epoch, since another attempt may succeed.
 type Failures struct {
 	mu      sync.Mutex
 	open    []Failure
 	tallies map[*dsl.Node]*Tally
 	offsets map[failedAt][]int64
 	bytes   int
-	dropped map[*dsl.Node]bool // the nodes of the failures for which there was no room
+	dropped map[*dsl.Node]bool // the nodes that have failures beyond failuresBytes, whose offsets were not kept
 }
 
 // Failure is a row that has failed at a node.
 type Failure struct {
 	Node *dsl.Node
-	// Place is that of its record. It is zero behind an operator with state.
+	// Place is where the source has the row's record. It is zero downstream of an operator with state.
 	Place Place
 	Cause error
 }
@@ -40,13 +40,13 @@ type Place struct {
 	Offset int64
 }
 
-// Tally is the rows that have failed at one node.
+// Tally counts the rows that have failed at one node.
 type Tally struct {
 	Rows    int64
-	Outages int64 // of those, the ones for which a service was unavailable
-	// Places counts them by record, as far as there was room.
+	Outages int64 // the part of Rows that failed because a service was unavailable
+	// Places counts the rows by source record, as far as failuresBytes allows.
 	Places map[Place]int64
-	First  string // describes one
+	First  string // the position and the cause of the first failed row
 }
 
 // outage is the cause of a row that has failed only because a service was unavailable.
@@ -65,7 +65,7 @@ func NewFailures() *Failures {
 	return &Failures{tallies: map[*dsl.Node]*Tally{}, offsets: map[failedAt][]int64{}, dropped: map[*dsl.Node]bool{}}
 }
 
-// Add notes a row of the open epoch.
+// Add records a failed row of the open epoch.
 func (f *Failures) Add(row Failure) {
 	if f == nil {
 		return
@@ -118,7 +118,8 @@ func (f *Failures) keep(row Failure) {
 // At returns the rows that have failed at a node of the backfill, or nil. The backfill must have ended.
 func (f *Failures) At(n *dsl.Node) *Tally { return f.tallies[n] }
 
-// MissesOf returns what an operator lacks after a rebuild that ran the graph backfill for a pipeline.
+// MissesOf returns the records that an operator lacks after a rebuild. backfill is the graph that the rebuild has run,
+// and pipeline is the pipeline's own graph.
 func (f *Failures) MissesOf(operator *dsl.Node, backfill, pipeline *dsl.Graph) Misses {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,5 +1,6 @@
-// Package redrive decides where the record of a dead letter goes when it enters a pipeline again, and collects
-// what becomes of it. The command that previews a redrive and the workers that do it both use it. It does no I/O.
+// Package redrive decides where the record of a dead letter goes when it enters a pipeline again, and collects the
+// outcome. A dead letter, or letter, is an error row in a topic; a redrive is what `replay-errors` does with it. Both
+// the command that previews a redrive and the workers that perform it use this package. It does no I/O.
 package redrive
 
 import (
@@ -10,21 +11,24 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// Request asks for a record to enter again, towards where it has failed.
+// Request asks for a source record to enter the pipeline again, and to travel towards the nodes at which it failed.
 type Request struct {
-	// Key is the same whoever makes the request, and whenever. It begins with RecordID.
+	// Key identifies the request. Every command derives the same key from a letter, at any time. It begins with
+	// RecordID.
 	Key      string `json:"-"`
 	RecordID string `json:"record_id"` // the same for all letters of the record
 
 	Source  string   `json:"source"`
-	Towards []string `json:"towards"` // the nodes that lack it
-	// Sink is set in their place for a row that a target has rejected. Record.Value is then that row, as JSON.
+	Towards []string `json:"towards"` // the nodes that lack the record
+	// Sink is set instead of Source and Towards for a row that a sink's target has rejected. Record.Value is then that
+	// row, as JSON.
 	Sink string `json:"sink,omitempty"`
-	// Epoch and Version are those in which the record has failed; both are zero if the letter does not say.
+	// Epoch and Version are the epoch and the pipeline's version in which the record failed. Both are zero if the letter
+	// does not have them.
 	Epoch   uint64 `json:"epoch,omitempty"`
 	Version string `json:"version,omitempty"`
 
-	// Row is the row that has failed, as its letter shows it. It is set only for a Route.Filtered.
+	// Row is the row that has failed, as its letter shows it. It is set only if the record's route has Route.Filtered.
 	Row json.RawMessage `json:"row,omitempty"`
 
 	Record connector.FailedRecord `json:"record"`
@@ -33,21 +37,21 @@ type Request struct {
 // Result is what has become of a record.
 type Result string
 
-// The results. If several apply to a record, the last of them counts.
+// The results. If several apply to a record, the result that is listed last counts.
 const (
 	Replayed Result = "replayed"
 	Late     Result = "late"
 	Failed   Result = "failed"
-	Refused  Result = "refused" // it has not entered
+	Refused  Result = "refused" // the record has not entered the pipeline
 )
 
 // Outcome ends a Request.
 type Outcome struct {
 	Result Result `json:"result"`
-	Why    string `json:"why,omitempty"` // if it was redriven, only a warning
-	Epoch  uint64 `json:"epoch"`         // that has committed it
+	Why    string `json:"why,omitempty"` // the reason for Result; with Replayed it is only a warning
+	Epoch  uint64 `json:"epoch"`         // the epoch that has committed the outcome
 
-	// Those of the request, which is deleted.
+	// These fields are copied from the request, which is deleted.
 	RecordID string   `json:"record_id"`
 	Towards  []string `json:"towards"`
 	Split    string   `json:"split"`
@@ -58,11 +62,11 @@ type Outcome struct {
 type Entry struct {
 	Requests []*Request
 	Record   *connector.FailedRecord
-	Source   *dsl.Node // nil if the pipeline no longer has it
-	Route    *Route    // nil if it is refused
-	Sink     *dsl.Node // set in place of both for a row that goes straight to its outbox
+	Source   *dsl.Node // nil if the pipeline no longer has the source
+	Route    *Route    // nil if the record is refused
+	Sink     *dsl.Node // set instead of Source and Route for a row that goes straight to its sink's outbox
 
-	mu     sync.Mutex // its rows can fail in any task
+	mu     sync.Mutex // guards the fields below, since the record's rows can fail in any task
 	result Result
 	why    string
 }
@@ -74,7 +78,7 @@ func (e *Entry) Refuse(why string) {
 	e.why = why
 }
 
-// WasLate notes that a row of the record was late at an operator. A nil entry ignores it.
+// WasLate records that a row of the record was late at an operator. On a nil entry it does nothing.
 func (e *Entry) WasLate(at *dsl.Node) {
 	if e == nil {
 		return
@@ -86,7 +90,7 @@ func (e *Entry) WasLate(at *dsl.Node) {
 	}
 }
 
-// WasRepeated notes that a node has got all rows of the record, and not only those that had failed.
+// WasRepeated records that a node has received all rows of the record, and not only the rows that had failed.
 func (e *Entry) WasRepeated(at *dsl.Node) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -95,7 +99,7 @@ func (e *Entry) WasRepeated(at *dsl.Node) {
 	}
 }
 
-// HasFailed notes that a row of the record has failed again.
+// HasFailed records that a row of the record has failed again.
 func (e *Entry) HasFailed(why string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

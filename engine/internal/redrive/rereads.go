@@ -2,25 +2,25 @@ package redrive
 
 import "slices"
 
-// maxRewinds bounds the rewinds of a split, which share one record with those of all others.
+// maxRewinds bounds the rewinds that are kept for each split, since the rewinds of all splits are stored in one record.
 const maxRewinds = 32
 
 // Rereads records when a pipeline has read old input a second time. A record that had failed before may have been
 // accepted then, and would count twice if its letter were redriven too.
 type Rereads struct {
-	Rebuilt map[string]Rebuild  `json:"rebuilt,omitempty"` // the last of each operator, by stable name
+	Rebuilt map[string]Rebuild  `json:"rebuilt,omitempty"` // the last rebuild of each operator, by stable name
 	Rewound map[string][]Rewind `json:"rewound,omitempty"` // by split; epochs and offsets ascend
-	// Missed belongs to Rebuilt. It can be large, so it is not written in every epoch.
+	// Missed holds what each rebuild in Rebuilt has missed. It can be large, so it is not written in every epoch.
 	Missed map[string]Misses `json:"-"`
 }
 
-// Rebuild says that an operator's state was computed from the input.
+// Rebuild records that an operator's state was recomputed from the input.
 type Rebuild struct {
 	Epoch   uint64 `json:"epoch"`
 	Version string `json:"version"`
 }
 
-// Rewind says that an epoch has moved a partition back to an offset.
+// Rewind records that an epoch has moved a partition back to an offset.
 type Rewind struct {
 	Epoch  uint64 `json:"epoch"`
 	Offset int64  `json:"offset"`
@@ -32,14 +32,14 @@ func (r Rereads) WithRebuild(stableName string, b Rebuild) Rereads {
 	return r
 }
 
-// WithMisses returns a copy of r that says what an operator lacks after its last rebuild.
+// WithMisses returns a copy of r that records what an operator lacks after its last rebuild.
 func (r Rereads) WithMisses(stableName string, m Misses) Rereads {
 	r.Missed = with(r.Missed, stableName, m)
 	return r
 }
 
-// WithRewind returns a copy of r in which a partition has been moved back. Beyond maxRewinds it joins the two
-// oldest, which refuses more letters rather than count any twice.
+// WithRewind returns a copy of r in which a partition has been moved back. Beyond maxRewinds it merges the two oldest
+// rewinds, which refuses more letters rather than count any record twice.
 func (r Rereads) WithRewind(split string, to Rewind) Rereads {
 	further := slices.DeleteFunc(slices.Clone(r.Rewound[split]), func(w Rewind) bool { return w.Offset >= to.Offset })
 	for len(further) >= maxRewinds {
@@ -60,7 +60,8 @@ func with[V any](m map[string]V, key string, value V) map[string]V {
 	return c
 }
 
-// ReadAgain reports whether the whole pipeline has read a record again since it failed in an epoch, or is about to.
+// ReadAgain reports whether a rewind has made the whole pipeline read a record again since the record failed in the
+// epoch failedIn, or is about to.
 func (r Rereads) ReadAgain(at Place, failedIn uint64) bool {
 	return slices.ContainsFunc(r.Rewound[at.Split], func(w Rewind) bool { return failedIn < w.Epoch && at.Offset >= w.Offset })
 }
@@ -75,8 +76,9 @@ func (r Rereads) RewoundSince(epoch uint64) bool {
 	return false
 }
 
-// rebuilt reports whether an operator may have got a record from a rebuild. Even the same version can
-// succeed there, once a service is mended. Only a rebuild that has recorded no Misses is assumed to have failed again.
+// rebuilt reports whether an operator may have received a request's record from a later rebuild. Even the version in
+// which the record failed can succeed in a rebuild, once a service is repaired. The record is assumed to have failed
+// again only if that same version has rebuilt the operator without recording Misses.
 func (r Rereads) rebuilt(stableName string, q *Request) bool {
 	b, ok := r.Rebuilt[stableName]
 	_, recorded := r.Missed[stableName]

@@ -10,21 +10,24 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// Route is the part of a pipeline that a record passes when it enters again. Other branches have counted it the
-// first time, so it takes only the edges that lead to a node at which it has failed, and those behind such a node.
+// Route is the part of a pipeline that a record passes when it enters again. Other branches have counted the record the
+// first time. So it takes only the edges that lead to a node at which it has failed, and the edges downstream of such a
+// node.
 type Route struct {
-	// Nodes are the operators and sinks that it can reach, in the graph's order, except those of error rows.
+	// Nodes are the operators and sinks that the record can reach, in the graph's order, except the nodes that handle
+	// error rows.
 	Nodes []*dsl.Node
-	// Rebuilt are the operators that it avoids, because a rebuild has given them the record.
+	// Rebuilt are the operators that the record skips, because a rebuild has already given it to them.
 	Rebuilt []*dsl.Node
 	// Distant are the operators among Nodes at which a row can be late, and that only other keyed operators feed.
 	Distant []*dsl.Node
-	// Filtered is the one node at which the record has failed, if rows of it that had not can arrive there too.
+	// Filtered is set if the record has failed at a single node, which can also receive rows of the record that had not
+	// failed. The redrive passes only the failed rows to that node.
 	Filtered *dsl.Node
-	// Doubts say why some of the nodes may get a row twice.
+	// Doubts explain why some of the nodes may get a row twice.
 	Doubts []string
 
-	before, behind map[*dsl.Node]bool // the nodes that have failed are in both
+	before, behind map[*dsl.Node]bool // upstream and downstream of the nodes at which the record failed; those nodes are in both
 	avoided        map[*dsl.Node]bool
 }
 
@@ -63,8 +66,8 @@ func (r *Route) Takes(from plan.Port, to *dsl.Node) bool {
 	return from.Name == plan.ErrorsPort || !r.avoided[to] && (r.behind[from.Node] || r.before[to])
 }
 
-// TimesAt returns the earliest event time with which a row of time t at its source, or a result of it, arrives at
-// each operator. It leaves out those that get only a table's changes, which are never late.
+// TimesAt returns the earliest event time with which a row of time t at its source, or a result of that row, arrives at
+// each operator. It leaves out the operators that get only a table's changes, which are never late.
 func (r *Route) TimesAt(source *dsl.Node, t int64) map[*dsl.Node]int64 {
 	arrives, leaves := map[*dsl.Node]int64{}, map[*dsl.Node]int64{source: t}
 	for _, n := range r.Nodes {
@@ -86,7 +89,8 @@ func (r *Route) TimesAt(source *dsl.Node, t int64) map[*dsl.Node]int64 {
 	return arrives
 }
 
-// avoid closes the ways to rebuilt operators. A row can be stopped only before its first exchange.
+// avoid closes the paths to rebuilt operators. A row can be stopped only before its first exchange, so the first keyed
+// operator on such a path is skipped as a whole.
 func (r *Route) avoid(p *plan.Plan, source *dsl.Node, rebuilt []*dsl.Node) {
 	for _, first := range p.SourceFragment(source).Keyed {
 		after := plan.DownstreamOf(p.Graph, first)
@@ -101,12 +105,12 @@ func (r *Route) avoid(p *plan.Plan, source *dsl.Node, rebuilt []*dsl.Node) {
 	}
 }
 
-// walk sets Nodes and Distant. It returns why several rows of the record can arrive where it has failed, if they
-// can, and whether no exchange lies before that.
+// walk sets Nodes and Distant. several explains why several rows of the record can arrive at the node where it failed,
+// or is "" if they cannot. direct reports whether no exchange lies before that node.
 func (r *Route) walk(p *plan.Plan, source *dsl.Node) (several string, direct bool) {
 	reached, direct := map[*dsl.Node]bool{source: true}, true
 	for _, n := range p.Graph.Nodes {
-		ways := 0 // on which a row may have passed the first time
+		ways := 0 // the inputs by which a row may have reached n the first time
 		for _, e := range slices.Concat(n.Inputs...) {
 			if !reached[e.From] || e.Port == plan.ErrorsPort || !r.Takes(plan.PortOf(e), n) {
 				continue
@@ -144,8 +148,8 @@ func (r *Route) doubt(format string, args ...any) {
 
 func isDestination(n *dsl.Node) bool { return n.Kind == dsl.Sink || plan.Keyed(n) }
 
-// nodesNamed returns the nodes that the letter of a source's record can mean by a name. A sink may have the name
-// of an operator.
+// nodesNamed returns the nodes that a name in a dead letter can stand for, given the source of the letter's record.
+// There can be two, since a sink may have the name of an operator.
 func nodesNamed(p *plan.Plan, source *dsl.Node, name string) []*dsl.Node {
 	if name == source.Name || name == source.Was {
 		if sinks := named(p.SourceFragment(source).Sinks, name); sinks != nil {
@@ -157,7 +161,7 @@ func nodesNamed(p *plan.Plan, source *dsl.Node, name string) []*dsl.Node {
 	if near := named(slices.Concat(f.Nodes, f.Keyed, f.Sinks), name); near != nil {
 		return near
 	}
-	operator, _, _ := strings.Cut(name, ".") // it may have lost the stage that computed its keys
+	operator, _, _ := strings.Cut(name, ".") // the operator may no longer have the inserted stage that computed its keys
 	return named(slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return !after[n] }), operator)
 }
 

@@ -16,10 +16,11 @@ type Router struct {
 	Rereads    Rereads
 	StableName func(*dsl.Node) string
 
-	routes map[string]*Route // by what decides them
+	routes map[string]*Route // a cache, by source, failed nodes and rebuilt operators
 }
 
-// Source returns the source that has read a split under a name, which may have changed since, or nil.
+// Source returns the source that has read a split, or nil. name is the source's name at that time, which may have
+// changed since.
 func (r *Router) Source(name, split string) *dsl.Node {
 	topic := split[:max(strings.LastIndexByte(split, '/'), 0)]
 	var formerly *dsl.Node
@@ -86,7 +87,7 @@ func (r *Router) Refusal(source *dsl.Node, q *Request) string {
 	return ""
 }
 
-// Filters reports whether a request needs its Row.
+// Filters reports whether a request's route has Route.Filtered, so that the request needs its Row.
 func (r *Router) Filters(source *dsl.Node, q *Request) bool {
 	return r.route(source, q).Filtered != nil
 }
@@ -117,7 +118,7 @@ func (r *Router) route(source *dsl.Node, requests ...*Request) *Route {
 	return r.routes[id]
 }
 
-// Precedes reports whether the rows of a source pass one node before they reach another.
+// Precedes reports whether the rows of a source pass the node named first before they reach the node named second.
 func (r *Router) Precedes(source *dsl.Node, first, second string) bool {
 	after := plan.DownstreamOf(r.Plan.Graph, nodesNamed(r.Plan, source, first)...)
 	return first != second && slices.ContainsFunc(nodesNamed(r.Plan, source, second), func(n *dsl.Node) bool { return after[n] })

@@ -10,10 +10,11 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// A row that a remote sink's target has rejected has no source record. Its letter has the row, so that is
-// appended to the sink's outbox again.
+// A row that a remote sink's target has rejected has no source record. Its dead letter has the row itself, so that row
+// is appended to the sink's outbox again.
 
-// Sink returns the remote sink that a letter names, or nil. refusal says why it cannot take a row again.
+// Sink returns the remote sink that a letter names, or nil. refusal explains why the row cannot be written again, or is
+// "".
 func (r *Router) Sink(name string) (sink *dsl.Node, refusal string) {
 	sinks := named(r.Plan.Outboxes(), name)
 	if len(sinks) == 0 {
@@ -40,7 +41,7 @@ func (r *Router) sinkEntry(q *Request) *Entry {
 	return e
 }
 
-// RowDecoders turns the rows of letters into those of their sinks.
+// RowDecoders holds, by sink, a decoder that turns the JSON rows of dead letters into rows with the sink's columns.
 type RowDecoders map[*dsl.Node]codec.Decoder
 
 // Decode adds a row to the next batch of the sink's decoder, or returns why it does not fit.

@@ -21,11 +21,11 @@ const (
 
 // Recorder creates the spans of one pipeline. A nil Recorder records nothing.
 //
-// Rows are processed in batches and take effect when their epoch commits, so a live span around
-// each row would be costly and say little. Instead each task notes when it saw a sampled record,
-// and the spans are created once the epoch's outcome is known.
+// Rows are processed in batches and take effect when their epoch commits, so a live span around each row would be costly
+// and say little. Instead each task records when it saw a sampled record, and the spans are created once the epoch's
+// outcome is known.
 //
-//  1. A task hands over its notes at its barrier or after a failure, so each belongs to the epoch
+//  1. A task hands over its pending spans at its barrier or after a failure, so each belongs to the epoch
 //     that ends next.
 //  2. The number of spans is bounded by time, however many records are sampled.
 type Recorder struct {
@@ -35,7 +35,7 @@ type Recorder struct {
 	mu      sync.Mutex
 	epochs  quota
 	records [len(operations)]quota
-	pending []pendingSpan // of the epoch that is ending
+	pending []pendingSpan // the record spans of the epoch that is ending
 }
 
 // Epoch describes an attempt at an epoch.
@@ -43,11 +43,11 @@ type Epoch struct {
 	Number      uint64
 	Rows        int64
 	Began       time.Time
-	CommitBegan time.Time // zero if it failed
-	Failure     string    // why it failed, without secrets
+	CommitBegan time.Time // zero if the epoch failed
+	Failure     string    // why the epoch failed, without secrets
 }
 
-// New returns a pipeline's Recorder, or nil if provider is.
+// New returns a pipeline's Recorder, or nil if provider is nil.
 func New(provider trace.TracerProvider, pipeline string) *Recorder {
 	if provider == nil {
 		return nil

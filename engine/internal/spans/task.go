@@ -26,7 +26,7 @@ const (
 	fail
 )
 
-// operations follow OpenTelemetry's conventions for messaging, where those have a name.
+// operations follow OpenTelemetry's conventions for messaging, where the conventions name the operation.
 var operations = [...]struct {
 	name string
 	kind trace.SpanKind
@@ -36,13 +36,13 @@ var operations = [...]struct {
 	fail:    {"fail", trace.SpanKindInternal},
 }
 
-// Task notes the sampled records of one goroutine. A nil Task notes nothing.
+// Task collects the pending spans of one goroutine's sampled records. A nil Task collects nothing.
 type Task struct {
 	recorder *Recorder
-	pending  []pendingSpan // since the last barrier
+	pending  []pendingSpan // collected since the last barrier
 }
 
-// NewTask returns a Task, or nil if r is.
+// NewTask returns a Task, or nil if r is nil.
 func (r *Recorder) NewTask() *Task {
 	if r == nil {
 		return nil
@@ -50,28 +50,29 @@ func (r *Recorder) NewTask() *Task {
 	return &Task{recorder: r}
 }
 
-// Read notes the rows that a source has read.
+// Read adds a pending span for each sampled row that a source has read.
 func (t *Task) Read(source *dsl.Node, b *columnar.Batch) {
 	if t != nil && b.Traces != nil {
 		t.addRows(pendingSpan{op: process, node: source.Name, topic: connectors.LogTopic(source.Source)}, b)
 	}
 }
 
-// Wrote notes the rows that a sink has accepted.
+// Wrote adds a pending span for each sampled row that a sink has accepted.
 func (t *Task) Wrote(sink *dsl.Node, b *columnar.Batch) {
 	if t != nil && b.Traces != nil {
 		t.addRows(pendingSpan{op: send, node: sink.Name, topic: sink.Sink.Topic}, b)
 	}
 }
 
-// Failed notes that a row failed at a node. The cause is left out, since it can quote the record.
+// Failed adds a pending span for a sampled row that failed at a node. The cause is left out, since it can quote the
+// record.
 func (t *Task) Failed(node *dsl.Node, context []byte) {
 	if t != nil && tracecontext.Sampled(context) {
 		t.add(pendingSpan{op: fail, node: node.Name}, context)
 	}
 }
 
-// Barrier hands the notes over to the epoch that is ending.
+// Barrier hands the pending spans over to the epoch that is ending.
 func (t *Task) Barrier() {
 	if t == nil || len(t.pending) == 0 {
 		return
@@ -97,7 +98,7 @@ func (t *Task) addRows(n pendingSpan, b *columnar.Batch) {
 	}
 }
 
-// add reports whether the note was within the limit.
+// add keeps a pending span if the rate limit allows it, and reports whether it did.
 func (t *Task) add(n pendingSpan, context []byte) bool {
 	if n.at = time.Now(); !t.recorder.admit(n.op, n.at) {
 		return false
@@ -108,17 +109,17 @@ func (t *Task) add(n pendingSpan, context []byte) bool {
 	return true
 }
 
-// pendingSpan holds what the span of a record needs.
+// pendingSpan holds what is needed to create a record's span once its epoch has ended.
 type pendingSpan struct {
 	op          operation
 	at          time.Time
 	headers     propagation.MapCarrier
 	node, topic string // topic is empty for other connectors
-	partition   int32  // of a record that was read
+	partition   int32  // partition and offset are set for a record that was read
 	offset      int64
 }
 
-// start starts the span, as a child of the one that the record names.
+// start starts the span, as a child of the span that the record's trace context names.
 func (n pendingSpan) start(tracer trace.Tracer, common trace.SpanStartOption) trace.Span {
 	op, parent := operations[n.op], propagation.TraceContext{}.Extract(context.Background(), n.headers)
 	_, s := tracer.Start(parent, op.name+" "+cmp.Or(n.topic, n.node), common, trace.WithSpanKind(op.kind), trace.WithTimestamp(n.at))

@@ -1,5 +1,8 @@
-// Package statuslog keeps a pipeline's status topic: what its workers report, its losses and last error, and
-// whether it is paused. The records are JSON, written outside transactions. No result of the pipeline depends on them.
+// Package statuslog keeps a pipeline's status topic: what its workers report, its losses and last error, and whether it
+// is paused. The records are JSON, written outside transactions. No result of the pipeline depends on them.
+//
+// A Topic reads and writes the records, and a Board holds the last value of each key. Each run of a worker has a
+// Reporter, which writes the run's reports and follows the orders to pause.
 package statuslog
 
 import (
@@ -26,11 +29,11 @@ const (
 // maxReports bounds the reports that a reader keeps. It is twice the most shards of a pipeline.
 const maxReports = 2048
 
-// Report is what one run of a worker says of itself.
+// Report is the status that one run of a worker writes about itself.
 //
-// Each run has a key of its own, so neither a refused deploy nor a process that wakes from a freeze can
-// overwrite the report of another with the same name. Began and Led put runs in order without a clock: each
-// is greater than all that the topic had then.
+// Each run has a key of its own, so neither a refused deploy nor a process that wakes from a freeze can overwrite the
+// report of another run with the same name. Began and Led put runs in order without a clock: each is a sequence number
+// that is greater than all that the topic had when it was chosen.
 type Report struct {
 	Worker  string `json:"worker"`
 	Version string `json:"version"`
@@ -40,12 +43,12 @@ type Report struct {
 	File    string `json:"file,omitempty"`
 	Dir     string `json:"dir,omitempty"`
 
-	Began int64 `json:"began"`        // when it last joined the group
-	Led   int64 `json:"led,omitzero"` // when it last got shard 0
+	Began int64 `json:"began"`        // the sequence number of the run's last joining of the group
+	Led   int64 `json:"led,omitzero"` // the sequence number of the last time that the run got shard 0
 
 	Status   monitor.Status  `json:"state"`
 	Since    time.Time       `json:"since"`
-	Obeys    int64           `json:"obeys,omitzero"` // the offset of the last pause or resumption that it has seen
+	Obeys    int64           `json:"obeys,omitzero"` // the offset of the last pause or resumption that the run has seen
 	Counters json.RawMessage `json:"counters,omitempty"`
 
 	Suspended []monitor.SuspendedTable `json:"suspended,omitempty"` // see abridge
@@ -58,8 +61,8 @@ type Failure struct {
 	Text   string `json:"text"`
 	Advice string `json:"advice,omitempty"` // what to do, as long as the error applies
 	Worker string `json:"worker,omitempty"`
-	// Fatal is set if it left the pipeline without workers, and Refused if it kept a version from
-	// starting while workers ran.
+	// Fatal is set if the error left the pipeline without workers. Refused is set if it kept a new version from starting
+	// while other workers ran.
 	Fatal   bool      `json:"fatal,omitzero"`
 	Refused bool      `json:"refused,omitzero"`
 	At      time.Time `json:"at"`
@@ -75,7 +78,7 @@ func (f Failure) WithAdvice() string {
 	return f.Text + "\n" + f.Advice
 }
 
-// firstTime returns when f happened if it has this text, and else now.
+// firstTime returns when the failure with this text first happened: f.At if f has the same text, and otherwise now.
 func (f Failure) firstTime(text string, now time.Time) time.Time {
 	if f.Text != "" && f.Text == Shorten(text) {
 		return f.At
@@ -83,21 +86,23 @@ func (f Failure) firstTime(text string, now time.Time) time.Time {
 	return now
 }
 
-// Order is a pause or a hold, or the end of one. An end is no tombstone, which a reader could miss.
+// Order is a pause or a hold, or the end of either. A pause stops the shards from reading. A hold also makes the workers
+// leave the group, so that a command can change the pipeline's state. An end is a record rather than a tombstone, which
+// a reader could miss.
 type Order struct {
 	On     bool      `json:"on"`
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
-	Holder string    `json:"holder,omitempty"` // random; tells a hold from the one that has replaced it
-	// Topics and Prefixes name those of the sinks, in the hold of a rewind that outdates their records.
+	Holder string    `json:"holder,omitempty"` // random; distinguishes a hold from a later hold that has replaced it
+	// Topics and Prefixes name the topics of the sinks, in the hold of a rewind that outdates their records.
 	Topics   []string `json:"topics,omitempty"`
 	Prefixes []string `json:"prefixes,omitempty"`
 
 	Place `json:"-"`
 }
 
-// Outdates reports whether a hold is that of a rewind which outdates records of a topic.
+// Outdates reports whether a hold belongs to a rewind that outdates records of a topic.
 func (o Order) Outdates(topic string) bool {
 	return slices.Contains(o.Topics, topic) || slices.ContainsFunc(o.Prefixes, func(prefix string) bool { return topicname.InFamily(topic, prefix) })
 }
@@ -109,7 +114,7 @@ type Place struct {
 	Written time.Time // by the writer's clock
 }
 
-// Board is the last value of each key.
+// Board is the content of a status topic: the last value of each key.
 type Board struct {
 	// Pause keeps the shards from reading. Hold also makes the workers leave the group.
 	Pause, Hold Order
@@ -128,7 +133,8 @@ func newBoard() Board {
 	return Board{reports: map[string]Report{}, losses: map[string][]monitor.Loss{}}
 }
 
-// apply takes a record. It ignores one that it does not understand, which a later release may have written.
+// apply updates the board with a record. It ignores a record that it does not understand, which a later release may have
+// written.
 func (b *Board) apply(at Place, value []byte) {
 	switch {
 	case at.Key == PauseKey:
@@ -166,13 +172,13 @@ func decode[T any](value []byte) (v T) {
 	return v
 }
 
-// Leader returns the report of the run that had shard 0 last. Its end is the pipeline's, whenever the
-// standbys ended. If no run has had the shard, it returns the latest that has ended.
+// Leader returns the report of the run that had shard 0 last. How and when that run ended counts as the pipeline's end,
+// whenever the standbys ended. If no run has had the shard, Leader returns the report of the latest run that has ended.
 func (b Board) Leader() (Report, bool) {
 	return b.latest(func(r Report) bool { return r.Led > 0 || monitor.Final(r.Status) }, func(r Report) int64 { return r.Led })
 }
 
-// unresolvedFailure returns the error that has ended the last run, unless another has had shard 0 since.
+// unresolvedFailure returns the error that has ended the last run, unless another run has had shard 0 since.
 func (b Board) unresolvedFailure() Failure {
 	leader, reported := b.Leader()
 	if leader.Status == monitor.StatusFailed || b.Failure.Fatal && (!reported || b.Failure.Offset > leader.Offset) {
@@ -181,11 +187,11 @@ func (b Board) unresolvedFailure() Failure {
 	return Failure{}
 }
 
-// Of returns the report of the run that is in the group under a name. It has none if its release is older than
-// the topic, or it lacks the ACLs.
+// Of returns the report of the run that is in the group under a worker's name. A run has no report if its release
+// predates the status topic, or if it lacks the ACLs.
 func (b Board) Of(worker, version string) (Report, bool) {
 	r, ok := b.latest(func(r Report) bool { return r.Worker == worker }, Report.sequence)
-	// While the group rebalances it does not tell versions.
+	// While the group rebalances, the members' versions are unknown.
 	return r, ok && !monitor.Final(r.Status) && (version == "" || version == r.Version)
 }
 
@@ -206,13 +212,14 @@ func (b Board) latest(match func(Report) bool, rank func(Report) int64) (last Re
 
 func (r Report) sequence() int64 { return max(r.Began, r.Led) }
 
-// nextSequence returns a value for Began or Led. The offsets alone would begin again in a recreated topic.
+// nextSequence returns a value for Began or Led that is greater than all earlier values. Offsets alone would not do,
+// since they begin again in a recreated topic.
 func (b Board) nextSequence() int64 {
 	last, _ := b.latest(func(Report) bool { return true }, Report.sequence)
 	return max(b.next, last.sequence()) + 1
 }
 
-// outdated returns the keys of the reports that are neither the leader's nor a member's.
+// outdated returns the keys of the reports that belong neither to the leader nor to a member of the group.
 func (b Board) outdated(members []string) []string {
 	rest := maps.Clone(b.reports)
 	leader, _ := b.Leader()

@@ -14,8 +14,9 @@ import (
 // headBytes is the part of an executable in which the linker puts the build ID.
 const headBytes = 64 << 10
 
-// Build identifies this program: a hash of its content, after its commit if Go has recorded that. The commit alone
-// would miss uncommitted changes, and most images are built without one. It is "" if the executable cannot be read.
+// Build identifies this executable: its VCS commit, if Go has recorded one, followed by a hash of its content. The
+// commit alone would miss uncommitted changes, and most images are built without a commit. The result is "" if the
+// executable cannot be read.
 var Build = sync.OnceValue(func() string {
 	f, err := openExecutable()
 	if err != nil {
@@ -37,7 +38,7 @@ var Build = sync.OnceValue(func() string {
 })
 
 func openExecutable() (*os.File, error) {
-	if f, err := os.Open("/proc/self/exe"); err == nil { // also after a deploy has replaced the file
+	if f, err := os.Open("/proc/self/exe"); err == nil { // works even after a deploy has replaced the file
 		return f, nil
 	}
 	path, err := os.Executable()
@@ -48,7 +49,7 @@ func openExecutable() (*os.File, error) {
 }
 
 // hashProgram hashes the last part of Go's build ID, which stands for the content. It reads the whole program only if
-// that was linked without one.
+// the program was linked without a build ID.
 func hashProgram(program io.Reader) (string, error) {
 	head, err := io.ReadAll(io.LimitReader(program, headBytes))
 	if err != nil {

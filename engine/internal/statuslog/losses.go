@@ -9,13 +9,15 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
-// A run's report goes when the run does, but a restart must not hide what was lost. So each worker keeps its
-// totals under a key of its name, and each run continues them.
+// A run's report is deleted after the run ends, but a restart must not hide what was lost. So each worker keeps its
+// totals under a key with its name, and each run adds to them.
 const (
 	lossesKey = "losses/" // followed by the worker's name
-	// recountKey tells the workers that run on which of their losses a rewind has ended.
+	// recountKey holds a monitor.Recount. From it, the workers that keep running learn which of their losses a rewind
+	// has ended.
 	recountKey = "recount"
-	// standingKey holds the losses that the last epoch records. They do not expire.
+	// standingKey holds the standing losses, which are the losses that the last epoch records. Unlike the workers'
+	// totals, they do not expire.
 	standingKey = "standing-losses"
 	// lossesKept is how long a loss is shown after it last happened.
 	lossesKept = 7 * 24 * time.Hour
@@ -60,7 +62,7 @@ func (b *Board) applyLosses(key string, value []byte) {
 	}
 }
 
-// unexpired returns a copy of losses without those that have expired.
+// unexpired returns a copy of losses without the entries that have expired.
 func unexpired(losses []monitor.Loss, now time.Time) []monitor.Loss {
 	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept || monitor.Passed(l, now) })
 }
@@ -78,10 +80,11 @@ func (b Board) expiredLosses(now time.Time) (entries []Entry) {
 // recount is the last record of recountKey.
 type recount struct {
 	monitor.Recount
-	next int64 // the offset after it; 0 if there is none
+	next int64 // the offset after the record; 0 if there is none
 }
 
-// endLosses takes the losses that a rewind has ended off the board, and returns the records for that.
+// endLosses removes the losses that a rewind has ended from the board, and returns the records that remove them from the
+// topic.
 func (b *Board) endLosses(r monitor.Recount) []Entry {
 	if len(r) == 0 {
 		return nil
@@ -96,16 +99,17 @@ func (b *Board) endLosses(r monitor.Recount) []Entry {
 	return entries
 }
 
-// lossTotals continues the totals of a worker's earlier runs.
+// lossTotals adds this run's losses to the totals of the worker's earlier runs.
 type lossTotals struct {
 	earlier []monitor.Loss
 	loaded  bool
 	written lossState
 
-	recounted int64 // the recount that the totals reflect
+	recounted int64 // recount.next of the last recount that the totals reflect
 }
 
-// followRewind forgets the losses that a rewind has ended since the last call. The run must not have read on yet.
+// followRewind forgets the losses that a rewind has ended since the last call. The run must not have resumed reading
+// yet.
 func (t *lossTotals) followRewind(b Board, p *monitor.Progress) {
 	if t.loaded && t.recounted != b.recount.next {
 		t.earlier, t.recounted = slices.DeleteFunc(t.earlier, b.recount.Ends), b.recount.next
@@ -116,15 +120,16 @@ func (t *lossTotals) followRewind(b Board, p *monitor.Progress) {
 // lossState changes whenever the totals do.
 type lossState struct {
 	revision int64
-	reopened bool // the run has read on, so what the last one lost at the end of its input is open again
+	reopened bool // this run has read further, so the last run's provisional losses no longer count
 }
 
-// update returns the worker's record if it has changed, and the state to note once that is written.
+// update returns the worker's record of losses if it has changed, and the state to store in t.written once the record is
+// written.
 func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monitor.Stats) ([]Entry, lossState) {
 	key := lossesKey + worker
 	if !t.loaded {
 		t.earlier = unexpired(b.losses[key], time.Now())
-		if slices.ContainsFunc(t.earlier, isClock) { // this run finds out anew
+		if slices.ContainsFunc(t.earlier, isClock) { // this run checks the clock itself
 			t.earlier, t.written.revision = slices.DeleteFunc(t.earlier, isClock), -1
 		}
 		t.recounted = b.recount.next

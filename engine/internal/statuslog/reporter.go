@@ -22,12 +22,13 @@ import (
 )
 
 const (
-	// A worker reports a new status after reportGap at most, new counters after countEvery, and else after
-	// aliveEvery, which tells about when a lost worker was last alive.
+	// A worker reports a new status within reportGap, and new counters within countEvery. Otherwise it reports every
+	// aliveEvery, which shows roughly when a lost worker was last alive.
 	reportGap  = 50 * time.Millisecond
 	countEvery = 2 * time.Second
 	aliveEvery = time.Minute
-	// recoveredAfter is how long a run without input must run or stand by for an earlier failure to be over.
+	// recoveredAfter is how long a run without input must be running or on standby before the previous run's failure
+	// counts as over.
 	recoveredAfter = time.Minute
 	// writeTimeout bounds a report, so that a log that is out of reach does not hold up the end of a run.
 	writeTimeout = 3 * time.Second
@@ -46,17 +47,17 @@ type ReporterOptions struct {
 	Logger    *slog.Logger
 	Progress  *monitor.Progress
 	Self      Report     // the fields that describe the process
-	Graph     *dsl.Graph // that Outputs describes
+	Graph     *dsl.Graph // the graph that Outputs describes
 	Outputs   []byte     // the value for outputs.Key, or nil
-	Mute      bool       // it writes only its losses, at the end, and knows of no pause
-	// Recount is what a rewind, which is Mute, makes the workers count again.
+	Mute      bool       // the run writes only its losses, at its end, and ignores pauses
+	// Recount is set for the run of a rewind, which is Mute. It names the nodes whose losses the workers count again.
 	Recount monitor.Recount
 	// Standing is the losses that the epoch of a rewind records.
 	Standing []monitor.Loss
 }
 
-// Reporter is one run's link to the status topic. It follows the orders there, and reports the run once that
-// joins the group. If the topic is denied, it warns once and the run goes on without it.
+// Reporter is one run's link to the status topic. It follows the pauses and holds in the topic, and writes reports once
+// the run joins the group. If access to the topic is denied, it warns once and the run continues without the topic.
 type Reporter struct {
 	ReporterOptions
 	*Topic
@@ -65,31 +66,31 @@ type Reporter struct {
 	warnOnce       sync.Once
 	background     sync.WaitGroup
 	stop           context.CancelFunc
-	baseOutputs    *outputsRecord  // what PrepareOutputs has last seen
-	rewinds        outputs.Rewinds // likewise
-	standing       *[]monitor.Loss // what the topic has; nil until UpdateStanding has looked
-	history        outputs.History // what publish has last got
-	derivedOutputs []byte          // Outputs, with the marks that follow from those
+	baseOutputs    *outputsRecord  // the topic's record from which PrepareOutputs has last derived the outputs
+	rewinds        outputs.Rewinds // the rewinds with which it has derived them
+	standing       *[]monitor.Loss // the standing losses in the topic; nil until UpdateStanding has read them
+	history        outputs.History // the history that publishOutputs has last received
+	derivedOutputs []byte          // Outputs, with the marks that follow from baseOutputs and rewinds
 
 	mu           sync.Mutex
 	began, led   int64
 	tookOver     int64   // led, as of the last take-over that succeeded
-	described    []byte  // succeeded, with history
+	described    []byte  // derivedOutputs with the history: the value for outputs.Key
 	usable       bool    // the topic has been read
-	needsCleanup bool    // reports may have become outdated
-	inherited    Failure // of the run before, until this one has recovered from it
+	needsCleanup bool    // the topic may have reports of runs that are gone; see staleTombstones
+	inherited    Failure // the previous run's failure, until this run has recovered from it
 
-	writeLock wait.Lock // a lock on the fields below, held across requests
+	writeLock wait.Lock // guards the fields below, and is held across requests
 	producer  *client.Producer
 	last      reportDigest
 	losses    lossTotals
-	replaced  *outputsRecord // what it has last written its outputs over
+	replaced  *outputsRecord // the record that this run has last overwritten with its outputs
 	lastAt    time.Time
-	since     time.Time // of the last report
+	since     time.Time // Report.Since of the last report
 	deniedAt  time.Time // a broker logs each denial, so a report is tried again only after backoff.Max
 }
 
-// reportDigest is what is worth a new report when it changes.
+// reportDigest holds the values whose change is worth a new report.
 type reportDigest struct {
 	status                     monitor.Status
 	cause, suspended           string
@@ -111,7 +112,8 @@ func Start(ctx context.Context, o ReporterOptions) *Reporter {
 	return r
 }
 
-// Refresh reads the orders that were given before the call. It fails only if another attempt may succeed.
+// Refresh reads the pauses and holds that were written before the call. It returns an error only if another attempt may
+// succeed.
 func (r *Reporter) Refresh(ctx context.Context) error {
 	if r.Mute {
 		return nil
@@ -138,7 +140,7 @@ func (r *Reporter) Joining(ctx context.Context) error {
 	return r.advanceSequence(ctx, &r.began)
 }
 
-// Leading is Refresh for a run that has just got shard 0.
+// Leading is like Refresh, for a run that has just got shard 0. It also gives the run a new Report.Led.
 func (r *Reporter) Leading(ctx context.Context) error { return r.advanceSequence(ctx, &r.led) }
 
 func (r *Reporter) advanceSequence(ctx context.Context, stamp *int64) error {
@@ -161,7 +163,8 @@ func (r *Reporter) advanceSequence(ctx context.Context, stamp *int64) error {
 	return nil
 }
 
-// tolerate returns an error that may pass. It warns of any other, except that the topic does not exist yet.
+// tolerate returns err if it may be temporary, and otherwise nil. It warns of missing ACLs, ignores a topic that does
+// not exist yet, and logs any other error at debug level.
 func (r *Reporter) tolerate(ctx context.Context, err error) error {
 	switch {
 	case err == nil, errors.Is(err, client.ErrUnknownTopic):
@@ -172,7 +175,7 @@ func (r *Reporter) tolerate(ctx context.Context, err error) error {
 		r.warn(fmt.Sprintf("an administrator can allow that with: millrace acl create --allow %s --operation create,read,write --topic %s",
 			shell.Quote(cmp.Or(r.Principal, "User:NAME")), r.Name()))
 	default:
-		r.Logger.Debug("could not use the status topic", "error", err) // follow tries again, and warns if that lasts
+		r.Logger.Debug("could not use the status topic", "error", err) // follow tries again, and warns if the error lasts
 	}
 	return nil
 }
@@ -208,8 +211,8 @@ func (r *Reporter) follow(ctx context.Context) {
 	}
 }
 
-// open reads the topic, which it creates only if the run has never had it: whoever has deleted it
-// may be deleting the pipeline.
+// open reads the topic. It creates the topic only if the run has never read it, since a topic that has vanished may mean
+// that someone is deleting the pipeline.
 func (r *Reporter) open(ctx context.Context) error {
 	r.mu.Lock()
 	usable := r.usable
@@ -245,7 +248,8 @@ func (r *Reporter) keepReporting(ctx context.Context) {
 	}
 }
 
-// announce logs a pause or its end. An end is a warning too: whoever saw the beginning must see it.
+// announce logs a pause or its end. The end is a warning too, so that every log level that shows the beginning also
+// shows the end.
 func (r *Reporter) announce(pause, hold Order) {
 	switch {
 	case hold.On:
@@ -257,13 +261,14 @@ func (r *Reporter) announce(pause, hold Order) {
 	}
 }
 
-// Leaving reports the status that the run is about to have, and the cause of a failure. Call it before the run
-// leaves the group, or it would look lost until it has closed its stores.
+// Leaving reports the status that the run is about to have, and the cause of a failure. Call it before the run leaves
+// the group, or the run would look lost until it has closed its stores.
 func (r *Reporter) Leaving(status monitor.Status, cause string) {
 	r.report(context.Background(), status, cause)
 }
 
-// report writes a report if there is news. status and cause, unless "", replace those that the run has now.
+// report writes a report if anything has changed or aliveEvery has passed. Unless status is "", status and cause replace
+// the run's current status and cause.
 func (r *Reporter) report(ctx context.Context, status monitor.Status, cause string) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -280,7 +285,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	if began == 0 || !usable || time.Since(r.deniedAt) < backoff.Max {
 		return
 	}
-	defer r.describeOutputs(ctx) // after the report, from which the run before learns that it no longer leads
+	defer r.describeOutputs(ctx) // after the report, from which the previous run learns that it no longer leads
 	frontChanges := r.Progress.FrontChanges.Load()
 	stats, counters := r.Progress.Summary()
 	if status == "" && monitor.Final(r.last.status) && !monitor.Final(stats.Status) {
@@ -328,7 +333,8 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	}
 }
 
-// clearInheritedFailure forgets the failure of the run before, once this one has got further.
+// clearInheritedFailure forgets the previous run's failure, once this run has read rows or has been healthy for
+// recoveredAfter.
 func (r *Reporter) clearInheritedFailure(s monitor.Stats) {
 	healthy := r.last.status == monitor.StatusRunning || r.last.status == monitor.StatusStandby
 	if s.RowsIn > 0 || healthy && time.Since(r.since) >= recoveredAfter {
@@ -338,8 +344,9 @@ func (r *Reporter) clearInheritedFailure(s monitor.Stats) {
 	}
 }
 
-// statusSince returns since, unless the status is older. Leaving may have dated this end already, for the run takes its
-// last status a moment later. And a failure that only repeats that of the run before keeps its time.
+// statusSince returns the time to report as the beginning of a status. That is since, with two exceptions. A final
+// status keeps the time that Leaving has already reported, since the run sets that status a moment later. And a failure
+// that only repeats the previous run's failure keeps the earlier time.
 func (r *Reporter) statusSince(status monitor.Status, cause string, since time.Time) time.Time {
 	switch {
 	case monitor.Final(status) && status == r.last.status:
@@ -374,12 +381,13 @@ func digestOf(r Report, s monitor.Stats) reportDigest {
 	return g
 }
 
-// staleTombstones returns tombstones for the reports of runs that are gone. A run that only seems so, because it is
-// frozen or about to join, misses its report and writes it again.
+// staleTombstones returns tombstones for the reports of runs that are gone, and for expired losses and output marks. A
+// run that only seems gone, because it is frozen or about to join, notices that its report is missing and writes it
+// again.
 func (r *Reporter) staleTombstones(ctx context.Context, board Board, own Report) (entries []Entry) {
 	workers, err := membership.Describe(ctx, r.Client, r.Pipeline)
 	if err != nil {
-		return nil // the next run does it
+		return nil // the next run cleans up
 	}
 	names := []string{own.Worker}
 	for _, w := range workers {
@@ -399,10 +407,10 @@ func (r *Reporter) staleTombstones(ctx context.Context, board Board, own Report)
 	return entries
 }
 
-// send reports whether the entries were written. The caller has the turn.
+// send writes the entries, and reports whether that succeeded. The caller holds r.writeLock.
 func (r *Reporter) send(ctx context.Context, entries []Entry) bool {
 	if r.producer == nil {
-		r.producer = r.Client.NewProducer(client.ProducerOptions{Logger: slog.New(slog.DiscardHandler)}) // the shards tell of an outage
+		r.producer = r.Client.NewProducer(client.ProducerOptions{Logger: slog.New(slog.DiscardHandler)}) // the shards already log an outage
 	}
 	err := r.write(ctx, r.producer, entries)
 	if err != nil {

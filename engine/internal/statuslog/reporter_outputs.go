@@ -10,22 +10,26 @@ import (
 	"github.com/millrace/millrace/internal/query/outputs"
 )
 
+// This file maintains the record under outputs.Key, which describes to queries what the topics of the pipeline's sinks
+// hold; see package outputs.
+
 // outputsRecord is the last record under outputs.Key.
 type outputsRecord struct {
 	value string
-	next  int64 // the offset after it
+	next  int64 // the offset after the record
 }
 
 // PrepareOutputs finds where this version's rows begin in the topics of its sinks. Call it after fencing shard 0, and
-// before writing any result. rewinds and history are those of the last epoch. If the rewinds are news, it writes the
-// record at once, since a query must not see a result twice even if this worker crashes after its first commit.
+// before writing any result. rewinds and history come from the last epoch. If the status topic does not have these
+// rewinds yet, PrepareOutputs writes the record at once, since a query must not see a result twice even if this worker
+// crashes after its first commit.
 func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, history outputs.History) error {
 	if r.Mute {
 		return nil
 	}
 	r.standing = nil // another worker may have had the shard
 	last := r.Board().outputs
-	if r.baseOutputs == nil || *r.baseOutputs != last || !reflect.DeepEqual(r.rewinds, rewinds) { // or an earlier attempt may have written results
+	if r.baseOutputs == nil || *r.baseOutputs != last || !reflect.DeepEqual(r.rewinds, rewinds) { // only if something has changed, since an earlier attempt may have written results
 		if err := r.deriveOutputs(ctx, last, rewinds); err != nil {
 			return err
 		}
@@ -33,9 +37,9 @@ func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds, 
 	return r.publishOutputs(ctx, history, outputs.HasRewinds)
 }
 
-// TookOver makes the run describe its outputs, at once if queries would otherwise misread its results. Call it once it
-// has taken over shard 0: a standby, or a version that is then refused, must not replace the description of what the
-// topics hold. history is as the take-over has left it.
+// TookOver lets the run write the description of its outputs, and writes it at once if queries would otherwise misread
+// the results. Call it only after the run has taken over shard 0: a standby, or a version that is then refused, must not
+// replace the description of what the topics hold. history is the history after the take-over.
 func (r *Reporter) TookOver(ctx context.Context, history outputs.History) error {
 	if r.Mute {
 		return nil
@@ -48,7 +52,8 @@ func (r *Reporter) TookOver(ctx context.Context, history outputs.History) error 
 	return err
 }
 
-// Committed makes the outputs follow the history of an epoch that has committed. It shares a goroutine with TookOver.
+// Committed updates the description of the outputs with the history of an epoch that has committed. Call it from the
+// goroutine that calls TookOver.
 func (r *Reporter) Committed(ctx context.Context, history outputs.History) {
 	if r.Mute || r.baseOutputs == nil || reflect.DeepEqual(r.history, history) {
 		return
@@ -59,7 +64,8 @@ func (r *Reporter) Committed(ctx context.Context, history outputs.History) {
 	r.Progress.Changed.Notify()
 }
 
-// publishOutputs completes the run's outputs, and writes them unless those in the topic suffice until describeOutputs does.
+// publishOutputs adds history to the description of the run's outputs. It writes the description at once, unless
+// suffices reports that the topic's record will do until describeOutputs replaces it.
 func (r *Reporter) publishOutputs(ctx context.Context, history outputs.History, suffices func(last, next []byte) bool) error {
 	last, described := r.Board().outputs, outputs.WithHistory(r.derivedOutputs, r.Graph, history)
 	r.history = history
@@ -94,8 +100,9 @@ func (r *Reporter) deriveOutputs(ctx context.Context, last outputsRecord, rewind
 	return nil
 }
 
-// describeOutputs writes the run's outputs if the topic has others, unless a later run has got shard 0. A worker that
-// wakes from a freeze can overwrite its successor's record, which the successor then writes again. The caller has the turn.
+// describeOutputs writes the description of the run's outputs if the topic has a different one, unless a later run has
+// got shard 0. A worker that wakes from a freeze can overwrite its successor's record, which the successor then writes
+// again. The caller holds r.writeLock.
 func (r *Reporter) describeOutputs(ctx context.Context) {
 	r.mu.Lock()
 	tookOver, described := r.tookOver, r.described
@@ -106,7 +113,7 @@ func (r *Reporter) describeOutputs(ctx context.Context) {
 		r.replaced = nil
 	case time.Since(r.deniedAt) < backoff.Max:
 	case tookOver == 0 || leader.Led > tookOver || leader.Led == tookOver && leader.Key != r.key:
-	case r.replaced != nil && *r.replaced == board.outputs: // its own record has not come back yet
+	case r.replaced != nil && *r.replaced == board.outputs: // the record that this run has written has not been read back yet
 	default:
 		entry := Entry{Key: outputs.Key}
 		if described != nil {

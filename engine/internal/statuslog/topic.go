@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// longPoll is how long a broker holds the fetch of a follower, to which it answers at once when there is news.
+	// longPoll is how long a broker may hold a fetch of Follow. The broker answers at once when a record arrives.
 	longPoll = 5 * time.Second
-	// MaxText is the most bytes of an error or a reason that a record has.
+	// MaxText is the most bytes of an error or a reason in a record.
 	MaxText = 4 << 10
 )
 
@@ -31,14 +31,14 @@ type Topic struct {
 
 	mu          sync.Mutex
 	id          [16]byte
-	resets      int // how often the board was forgotten, which ends the reads of that time
+	resets      int // how often the board was cleared; a read that began before a reset fails
 	board       Board
-	outdated    map[string]outputs.Mark // by key, Before of each outputs.Outdated; too many for each copy of the board
-	pause, hold Order                   // of the board, when it was last read to the topic's end
+	outdated    map[string]outputs.Mark // Before of each outputs.Outdated, by key; kept outside board, which is copied often
+	pause, hold Order                   // the board's orders as of the last time that the topic was read to its end
 	changed     chan struct{}           // closed and replaced when the pause or the hold changes
 }
 
-// NewTopic returns the topic of a pipeline, of which it has read nothing.
+// NewTopic returns a Topic for a pipeline's status topic. It reads nothing yet.
 func NewTopic(pipeline string) *Topic {
 	return &Topic{
 		pipeline: pipeline, at: client.TopicPartition{Topic: pipeline + topicname.StatusSuffix},
@@ -49,8 +49,8 @@ func NewTopic(pipeline string) *Topic {
 // Name returns the topic's name.
 func (t *Topic) Name() string { return t.at.Topic }
 
-// Create creates the topic unless it exists. Compaction skips the active segment, and every reader begins at
-// the start, so segments are small. Managed services that refuse that size accept the age.
+// Create creates the topic unless it exists. Compaction skips the active segment, and every reader begins at the start,
+// so segments are small. Managed services that refuse such a small segment.bytes accept segment.ms.
 func (t *Topic) Create(ctx context.Context, c *client.Client) error {
 	return t.explain("create", c.EnsureTopics(ctx, client.TopicSpec{
 		Name: t.Name(), Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"},
@@ -58,7 +58,7 @@ func (t *Topic) Create(ctx context.Context, c *client.Client) error {
 	}))
 }
 
-// Board returns what has been read.
+// Board returns a copy of what has been read so far.
 func (t *Topic) Board() Board {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -109,7 +109,8 @@ func (t *Topic) Follow(ctx context.Context, c *client.Client) error {
 	return t.explain("read", t.read(ctx, c, resets, from, -1))
 }
 
-// resume returns where reading continues. It forgets what it has read of an earlier topic of the name, or if told to.
+// resume returns the offset at which reading continues. It first clears the board if the topic was recreated with
+// another ID, or if forget is set.
 func (t *Topic) resume(id [16]byte, forget bool) (resets int, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,7 +123,7 @@ func (t *Topic) resume(id [16]byte, forget bool) (resets int, from int64) {
 	return t.resets, t.board.next
 }
 
-// read reads from one offset up to another, or with -1 without an end.
+// read reads from the offset from up to the offset to. If to is -1, it reads until ctx ends or a request fails.
 func (t *Topic) read(ctx context.Context, c *client.Client, resets int, from, to int64) error {
 	o := client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}
 	if to < 0 {
@@ -149,7 +150,7 @@ func (t *Topic) read(ctx context.Context, c *client.Client, resets int, from, to
 	return nil
 }
 
-// apply takes the records that no other reader has brought yet.
+// apply updates the board with the fetched records that no concurrent read has applied yet.
 func (t *Topic) apply(resets int, got *client.Fetched) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -173,7 +174,7 @@ func (t *Topic) apply(resets int, got *client.Fetched) error {
 	return records.Err()
 }
 
-// publishOrders puts the board's orders into effect.
+// publishOrders makes Orders return the board's pause and hold, and wakes the callers that wait for a change.
 func (t *Topic) publishOrders() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -198,9 +199,9 @@ func (t *Topic) Write(ctx context.Context, c *client.Client, entries ...Entry) e
 	return t.write(ctx, p, entries)
 }
 
-// write writes entries. After an error the producer is of no more use.
+// write writes entries. After an error the producer must not be used again.
 func (t *Topic) write(ctx context.Context, p *client.Producer, entries []Entry) error {
-	inTime := context.AfterFunc(ctx, func() { _ = p.Close() }) // only that ends an Append that waits for the brokers
+	inTime := context.AfterFunc(ctx, func() { _ = p.Close() }) // only Close ends an Append that waits for the brokers
 	err := t.produce(ctx, p, entries)
 	if !inTime() {
 		return context.Cause(ctx)
@@ -225,7 +226,8 @@ func (t *Topic) produce(ctx context.Context, p *client.Producer, entries []Entry
 	return p.Flush(ctx)
 }
 
-// Fail records the error that has ended a run, which has joined the group or not. The run must have left it.
+// Fail records the error that has ended a run. joined is set if the run had joined the group, which it must have left by
+// now.
 func (t *Topic) Fail(ctx context.Context, c *client.Client, f Failure, joined bool) error {
 	if err := t.Create(ctx, c); err != nil {
 		return err
@@ -233,7 +235,7 @@ func (t *Topic) Fail(ctx context.Context, c *client.Client, f Failure, joined bo
 	if !joined && t.CatchUp(ctx, c) == nil { // a Reporter dates the failure of a run that has joined
 		f.At = t.Board().unresolvedFailure().firstTime(f.Text, f.At)
 	}
-	others, _ := membership.Describe(ctx, c, t.pipeline) // if it is denied, so were the workers
+	others, _ := membership.Describe(ctx, c, t.pipeline) // if this request is denied, the workers were denied too
 	f.Text = Shorten(f.Text)
 	f.Fatal = len(others) == 0
 	f.Refused = len(others) > 0 && !joined

@@ -68,7 +68,8 @@ func (t *Task) Set(s State) {
 	t.current.set(s, time.Since(t.began))
 }
 
-// Busy returns the account of the node that is Busy, or nil, and when it last became so. Any goroutine can call it.
+// Busy returns the account of the node that is Busy, or nil, and when that node last became Busy. Any goroutine can call
+// it.
 func (t *Task) Busy() (_ *Account, since time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,7 +86,7 @@ func (t *Task) EndRead(waited time.Duration) {
 	t.current.set(Busy, min(t.current.entered+waited, time.Since(t.began)))
 }
 
-// Enter makes the node Busy and blocks its caller, which it returns:
+// Enter makes the node Busy and its caller Blocked. It returns the caller's Timer:
 //
 //	defer timer.Enter().Resume()
 func (t *Timer) Enter() (caller *Timer) { return t.becomeCurrent(Blocked) }
