@@ -28,7 +28,7 @@ type chain struct {
 	exchanges []*exchange.Sender
 	derived   []*derivedChanges
 	commits   *commitClock // nil unless it feeds a join by commit
-	loaded    bool         // see loading.go
+	loaded    bool         // see task_lookup_loading.go
 	fails     *failureSink // where row errors go
 	late      lateRows
 	lose      func(monitor.Lost)
@@ -40,7 +40,7 @@ type chain struct {
 	versions    operator.VersionEmitter // its head, if that is a table which leaves out versions
 	forwarding  forwarding
 	disorder    *disorder
-	shuffled    bool         // its split has had rows that must not move a watermark; see order.go
+	shuffled    bool         // its split has had rows that must not move a watermark; see watermark_disorder.go
 	lastBarrier atomic.Int64 // its watermark then
 	owesRows    bool         // at this barrier, its table has changes left for later epochs
 }

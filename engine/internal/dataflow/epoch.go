@@ -110,7 +110,7 @@ type Acks struct {
 	Entered    []*redrive.Entry    // the records of redriven dead letters
 	Changed    bool                // a task changed state, or a closed split
 	Sweeping   bool                // a task has tombstones or a migration left for later epochs
-	Waiting    bool                // a lookup has rows for later epochs; see owntable.go
+	Waiting    bool                // a lookup has rows for later epochs; see task_lookup_own_table.go
 	Closed     map[*dsl.Node]int64 // by operator
 	Reached    map[*dsl.Node]Reached
 	Unfinished map[*dsl.Node]bool // the operators that have steps left

@@ -323,3 +323,16 @@ func (ex *Execution) LimitTables(until func(*dsl.Node) int64) {
 		}
 	}
 }
+
+// CaughtUp reports whether a sink has the results of all that its sources held when the execution began. Among other
+// shards that is known only of a changefeed's sink, and only in a whole epoch.
+func (ex *Execution) CaughtUp(sink *dsl.Node, acks *Acks) bool {
+	if len(acks.Unfinished) > 0 || ex.Link != nil && !sink.TakesWholeTransactions() {
+		return false
+	}
+	before := plan.UpstreamOf(ex.build.env.Plan.Graph, []*dsl.Node{sink})
+	if ex.clockIsBehind(before) {
+		return false
+	}
+	return !slices.ContainsFunc(acks.Splits, func(r SplitReport) bool { return !r.Loaded && slices.Contains(before, r.Node) })
+}

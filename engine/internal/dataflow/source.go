@@ -53,7 +53,7 @@ type splitTask struct {
 	asOf    splitAsOf
 	rises   *timeIndexBuilder // nil: the split has no event-time index
 
-	redriveQueue redriveQueue // see redrive.go
+	redriveQueue redriveQueue // see failure_redrive.go
 	file         successor
 	shared       *sharedTask // nil unless it reads several splits in turn
 
@@ -66,14 +66,14 @@ type splitTask struct {
 	pending  *connectors.Read // read, but not delivered while the split is too far ahead
 	readUpTo time.Time        // see lag.Progress.Time
 
-	// See transactions.go.
+	// See source_transactions.go.
 	partial     bool // position lies within a transaction
 	hurried     bool // a barrier waits for its end
 	epochFull   func() bool
 	truncation  *exchange.Truncation // of pending
 	truncatedAt eventtime.Truncation
 
-	// See link.go.
+	// See shard_link.go.
 	distributed        bool // the pipeline is
 	detachedFromSource bool // the tasks were released from its source, so it must read nothing
 	reading            wholeReading

@@ -40,25 +40,3 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 func (ex *Execution) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error {
 	return ex.build.Reject(sink, rows, causes)
 }
-
-// CaughtUp reports whether a sink has the results of all that its sources held when the execution began. Among other
-// shards that is known only of a changefeed's sink, and only in a whole epoch.
-func (ex *Execution) CaughtUp(sink *dsl.Node, acks *Acks) bool {
-	if len(acks.Unfinished) > 0 || ex.Link != nil && !sink.TakesWholeTransactions() {
-		return false
-	}
-	before := plan.UpstreamOf(ex.build.env.Plan.Graph, []*dsl.Node{sink})
-	if ex.clockIsBehind(before) {
-		return false
-	}
-	return !slices.ContainsFunc(acks.Splits, func(r SplitReport) bool { return !r.Loaded && slices.Contains(before, r.Node) })
-}
-
-// Throttle pauses the splits and the steps of operators while an outbox is full, or lets them continue.
-// Tasks must be paused. Unlike a pause for steps, it does not end epochs early.
-func (ex *Execution) Throttle(full bool) {
-	ex.build.throttle.change(ex.Throttled(), full)
-}
-
-// Throttled reports the last argument of Throttle.
-func (ex *Execution) Throttled() bool { return ex.build.throttle.held() != nil }

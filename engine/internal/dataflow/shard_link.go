@@ -29,7 +29,7 @@ type Peers struct {
 	// Last is what the last committed epoch has heard, or nil if it was not of this layout.
 	Last *Heard
 
-	// These are set if a version of another shape has begun the layout; see refit.go.
+	// These are set if a version of another shape has begun the layout; see shard_refit.go.
 	Refits map[plan.Input]*plan.Refit
 	Detour string // the remedy if a refit fails
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// eventTime assigns event times to the rows of one split. It rejects those too far in the future; see maxahead.go.
+// eventTime assigns event times to the rows of one split. It rejects those too far in the future; see source_time_max_ahead.go.
 type eventTime struct {
 	node    *dsl.Node
 	col     int // the event time column, or -1 to use eval

@@ -1,21 +1,14 @@
 package dataflow
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/reread"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -51,7 +44,7 @@ type steps struct {
 	repeat     timeCall // the operator has not finished it
 	unfinished bool     // the task holds the pause
 	flushing   bool     // the last call of FlushEpoch was unfinished
-	behind     bool     // its rows wait for the steps of another operator; see owntable.go
+	behind     bool     // its rows wait for the steps of another operator; see task_lookup_own_table.go
 	spent      bool     // the open epoch has had its step
 	pause      *pause
 	throttle   *pause
@@ -265,84 +258,5 @@ func (ex *Execution) Finish(unfinished map[*dsl.Node]Reached) {
 		}
 		t.load.ready = r.Loaded
 		t.clock.finishing = true
-	}
-}
-
-// StopReading pauses all splits for good.
-func (ex *Execution) StopReading() { ex.build.pause.change(ex.readsNoMore.Swap(true), true) }
-
-// Suspend pauses all splits for as long as the pipeline is paused, or lets them continue. Steps go on.
-func (ex *Execution) Suspend(on bool) { ex.build.pause.change(ex.build.pause.suspended.Swap(on), on) }
-
-// Paused reports whether the splits are paused, so that the epoch has no rows to wait for.
-func (ex *Execution) Paused() bool { return ex.build.pause.held() != nil }
-
-// pause keeps the splits of an execution from reading while anything holds it.
-type pause struct {
-	wakeup wait.Signal // of the coordinator, or nil
-	over   atomic.Pointer[chan struct{}]
-	// suspended is set while Execution.Suspend is one of the holders.
-	suspended atomic.Bool
-
-	mu      sync.Mutex // guards holders, and writes of over
-	holders int
-}
-
-func (p *pause) hold() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.holders++; p.holders == 1 {
-		over := make(chan struct{})
-		p.over.Store(&over)
-		p.wakeup.Notify()
-	}
-}
-
-func (p *pause) release() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.holders--; p.holders == 0 {
-		close(*p.over.Swap(nil))
-	}
-}
-
-// change holds or releases the pause, for a party that has held it or not.
-func (p *pause) change(held, hold bool) {
-	switch {
-	case hold == held:
-	case hold:
-		p.hold()
-	default:
-		p.release()
-	}
-}
-
-// held returns a channel that is closed when the pause is over, or nil if there is no pause.
-func (p *pause) held() <-chan struct{} {
-	if over := p.over.Load(); over != nil {
-		return *over
-	}
-	return nil
-}
-
-func (s *splitTask) paused() bool { return s.pause.held() != nil || s.throttle.held() != nil }
-
-// awaitSteps blocks while the splits are paused. It returns false if ctx ends first, or they are paused again.
-func (s *splitTask) awaitSteps(ctx context.Context) bool {
-	over := cmp.Or(s.pause.held(), s.throttle.held())
-	if over == nil {
-		return true
-	}
-	if s.pause.suspended.Load() { // as after a restart, it is idle only once it has found nothing for long enough
-		s.endIdleness()
-	}
-	s.chain.clock.Set(stopwatch.Blocked)
-	defer s.chain.clock.Set(stopwatch.Busy)
-	defer s.skipPause(time.Now())
-	select {
-	case <-over:
-		return !s.paused()
-	case <-ctx.Done():
-		return false
 	}
 }

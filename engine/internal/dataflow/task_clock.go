@@ -18,7 +18,7 @@ import (
 // taskClock is the time of an operator with Plan.ReadsClock.
 //
 //  1. It is the time of arrival, read once for all tasks when a barrier begins, less the age of the operator's
-//     unread input; see unread.go.
+//     unread input; see task_clock_unread_input.go.
 //  2. The epoch commits it with the state, and the next execution continues from there, so it never goes back.
 //  3. It stands still while the pipeline must come to rest, and after the end of bounded input.
 //  4. In two cases it goes to the time at which the pipeline has resumed, and the operator holds its table until the input

@@ -1,7 +1,6 @@
 package dataflow
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -9,11 +8,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/statestore"
 )
 
 // SideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
@@ -157,70 +154,14 @@ type consumerFunc func(*columnar.Batch) error
 
 func (f consumerFunc) Push(b *columnar.Batch) error { return f(b) }
 
-// ScanTable emits the rows that a keyed operator has in its loaded state, if it can list them. No
-// task may be running. Opening the operator can write to its state, which the caller must roll back.
-func ScanTable(state State, n *dsl.Node, emit func(*columnar.Batch) error) error {
-	return scanViews(state, n, func(op operators.TableScanner, _ *statestore.View) error { return op.ScanTable(scanOutput(emit)) })
+// Divert passes the rows that reach the end of the path to take. It returns the way into the sink that they
+// would have taken.
+func (c *SideChain) Divert(take func(*columnar.Batch) error) (push func(*columnar.Batch) error) {
+	c.last.outs = []consumer{consumerFunc(take)}
+	return c.sink.Push
 }
 
-// ScanOpenWindows is ScanTable for a table that forgets its closed windows.
-func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error) error {
-	if plan.IsWindowTable(n) {
-		return scanViews(state, n, func(op operator.WindowTable, _ *statestore.View) error { return op.ScanOpenWindows(scanOutput(emit)) })
-	}
-	return scanViews(state, n, func(op operators.KeyReader, view *statestore.View) error {
-		for _, partition := range view.Partitions() {
-			if err := operator.ReadAllKeys(op, partition, scanOutput(emit)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+// Deletes returns a builder of deletes, which it sends with write, for the keys of the sink's table.
+func (c *SideChain) Deletes(write func(*columnar.Batch) error) *tablerows.Builder {
+	return tablerows.NewBuilder(c.sink.node.Inputs[0][0].Schema(), plan.KeyColumns(c.sink.node), write)
 }
-
-// ScanStored is ScanTable for the rows that an operator has stored of an input. It need not be able to run on that state.
-func ScanStored(state State, n *dsl.Node, rows *operator.StoredRows, emit func(*columnar.Batch) error) error {
-	name, tasks, _ := state.Of(n)
-	for _, t := range tasks {
-		if err := guard(n, func() error { return rows.List(t.View(name), scanOutput(emit)) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// scanViews calls scan for each task's state, if the operator has the optional interface I.
-func scanViews[I any](state State, n *dsl.Node, scan func(I, *statestore.View) error) error {
-	name, tasks, _ := state.Of(n)
-	for _, t := range tasks {
-		if err := scanView(n, t.View(name), scan); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func scanView[I any](n *dsl.Node, view *statestore.View, scan func(I, *statestore.View) error) error {
-	op, err := n.Op.New()
-	if err != nil {
-		return fmt.Errorf("create operator %s: %w", n.Name, err)
-	}
-	scanner, ok := op.(I)
-	if !ok {
-		return nil
-	}
-	if err := checkLayout(n, view); err != nil {
-		return err
-	}
-	if err = openKeyed(n, op, &operators.Context{Name: n.Name}, view); err == nil {
-		err = guard(n, func() error { return scan(scanner, view) })
-	}
-	return errors.Join(err, op.Close())
-}
-
-// scanOutput is the operators.Output of a scan. Rows that fail in it were reported when they first did.
-type scanOutput func(*columnar.Batch) error
-
-func (o scanOutput) Emit(b *columnar.Batch) error         { return downstream(o(b)) }
-func (scanOutput) EmitTo(string, *columnar.Batch) error   { return nil }
-func (scanOutput) RowError(*columnar.Batch, int32, error) {}

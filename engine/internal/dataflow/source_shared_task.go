@@ -42,7 +42,7 @@ var maxTasks = max(32, runtime.GOMAXPROCS(0))
 //  4. A barrier reports only the splits that have changed. The watermarks of the finished ones move without a record
 //     each: plan.AllSplits commits a lower bound for them.
 //
-// finished.go has what happens to finished splits.
+// source_shared_task_finished.go has what happens to finished splits.
 type sharedTask struct {
 	*splitTask
 	source connectors.Source

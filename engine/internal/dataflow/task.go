@@ -29,7 +29,7 @@ type stage struct {
 //     until the epoch has committed.
 //  2. Changes reach the changelog in the epoch's transaction and become final when it commits.
 //  3. The operator sees the lowest watermark of its senders. Rows that a watermark triggers are
-//     emitted before that watermark, in several epochs if need be (see steps.go).
+//     emitted before that watermark, in several epochs if need be (see task_steps.go).
 type task struct {
 	node    *dsl.Node
 	inbox   *exchange.Inbox

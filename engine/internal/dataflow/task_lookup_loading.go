@@ -22,7 +22,7 @@ import (
 //  4. To keep those rows few, the stream's sources pause meanwhile, unless the table needs them
 //     to go on: they feed an awaited table too, or the table awaits the flush.
 //
-// The rows of a stream that feeds its own table also wait afterwards; see owntable.go.
+// The rows of a stream that feeds its own table also wait afterwards; see task_lookup_own_table.go.
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {
