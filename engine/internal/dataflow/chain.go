@@ -22,20 +22,20 @@ import (
 // retained, so buffers can be reused. A stateless node with merged inputs (`from: [a, b]`) has
 // one instance in each chain that feeds it.
 type chain struct {
-	head      *dsl.Node
-	ports     map[plan.Port]*port
-	nodes     []*opNode // stateless operators in topological order
-	exchanges []*exchange.Sender
-	derived   []*derivedChanges
-	commits   *commitClock // nil unless it feeds a join by commit
-	loaded    bool         // see task_lookup_loading.go
-	fails     *failureSink // where row errors go
-	late      lateRows
-	lose      func(monitor.Lost)
-	spans     *spans.Task
-	clock     *stopwatch.Task
-	reached   *monitor.Gauge
-	hasCode   bool // one of its nodes runs code of the program
+	head           *dsl.Node
+	ports          map[plan.Port]*port
+	nodes          []*opNode // stateless operators in topological order
+	exchanges      []*exchange.Sender
+	derived        []*derivedChanges
+	commits        *commitClock // nil unless it feeds a join by commit
+	loaded         bool         // see task_lookup_loading.go
+	fails          *failureSink // where row errors go
+	late           lateRows
+	reportLoss     func(monitor.Lost)
+	spans          *spans.Task
+	stopwatch      *stopwatch.Task
+	watermarkGauge *monitor.Gauge
+	hasCode        bool // one of its nodes runs code of the program
 
 	versions    operator.VersionEmitter // its head, if that is a table which leaves out versions
 	forwarding  forwarding
@@ -191,7 +191,7 @@ func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 		return
 	}
 	cause = o.node.RewordCause(cause)
-	if !o.fails.empty.excuses(o.node, o.fails.withoutUnread(o.node, b, row), row, cause) {
+	if !o.fails.empty.isEmptyTableRow(o.node, o.fails.withoutUnread(o.node, b, row), row, cause) {
 		o.fails.row(o.node, b, row, cause)
 	}
 }
@@ -210,7 +210,7 @@ func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
 
 // watermark delivers t to the stateless operators, then sends it downstream.
 func (c *chain) watermark(t int64) error {
-	c.reached.Set(t)
+	c.watermarkGauge.Set(t)
 	for _, n := range c.nodes {
 		if err := n.watermark(t); err != nil {
 			return err
@@ -227,7 +227,7 @@ func (c *chain) watermark(t int64) error {
 			return err
 		}
 	}
-	return c.commits.follow(t)
+	return c.commits.setWatermark(t)
 }
 
 // complete notifies the operators that read a source's rows or changes that a reading has ended.
@@ -262,9 +262,9 @@ func storesTable(n, source *dsl.Node) bool {
 // reportLosses adds the rows that the chain has dropped to the open epoch. A split reads ahead while the last
 // epoch commits, so it cannot report them as they come.
 func (c *chain) reportLosses() {
-	c.late.report(c.lose)
+	c.late.report(c.reportLoss)
 	for _, l := range c.fails.dropped {
-		c.lose(*l)
+		c.reportLoss(*l)
 	}
 	clear(c.fails.dropped)
 }
@@ -277,7 +277,7 @@ func (c *chain) barrier() error {
 	c.reportLosses()
 	c.spans.Barrier()
 	if !c.owesRows {
-		c.lastBarrier.Store(c.present())
+		c.lastBarrier.Store(c.currentWatermark())
 	}
 	for _, s := range c.exchanges {
 		if err := s.Barrier(c.loaded); err != nil {

@@ -86,8 +86,8 @@ func (k *commitClock) advance(to int64, partial bool) error {
 	return k.send()
 }
 
-// follow takes the chain's watermark. It accepts a nil receiver.
-func (k *commitClock) follow(watermark int64) error {
+// setWatermark takes the chain's watermark. It accepts a nil receiver.
+func (k *commitClock) setWatermark(watermark int64) error {
 	if k == nil {
 		return nil
 	}

@@ -96,11 +96,11 @@ type testChain struct {
 }
 
 func newTestChain(op *relay) *testChain {
-	c := &testChain{chain: &chain{clock: testClock(), reached: monitor.NewGauge()}}
+	c := &testChain{chain: &chain{stopwatch: testClock(), watermarkGauge: monitor.NewGauge()}}
 	for range 2 {
 		n := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
 		x := exchange.New(n, 1, []int32{0}, &exchange.Budget{Limit: exchange.Unbounded}, &monitor.Node{}, &atomic.Bool{})
-		c.exchanges, c.inboxes = append(c.exchanges, x.NewSender(c.clock, nil)), append(c.inboxes, x.Inboxes[0])
+		c.exchanges, c.inboxes = append(c.exchanges, x.NewSender(c.stopwatch, nil)), append(c.inboxes, x.Inboxes[0])
 	}
 	n, stats := &dsl.Node{Name: "relay", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &monitor.Node{}
 	errorPort := &port{stats: &monitor.Port{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
@@ -116,7 +116,7 @@ func newTestChain(op *relay) *testChain {
 		originals: newOriginals(context.Background(), &findingReaders{}),
 	}
 	main := &port{stats: &monitor.Port{}, outs: []consumer{c.exchanges[0].Input(0), c.exchanges[1].Input(0)}}
-	c.op = &opNode{node: n, op: op, stats: stats, timer: c.clock.Timer(&stats.Time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
+	c.op = &opNode{node: n, op: op, stats: stats, timer: c.stopwatch.Timer(&stats.Time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
 	c.nodes = []*opNode{c.op}
 	return c
 }

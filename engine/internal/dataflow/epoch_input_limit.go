@@ -54,13 +54,13 @@ func (ex *Execution) InputFull() bool { return ex.build.input.full() }
 // awaitRoom reports whether the split may read, and otherwise waits until ctx ends. Every split may read once
 // in an epoch, so that none starves, and may finish a transaction.
 func (s *splitTask) awaitRoom(ctx context.Context, hasRead bool) bool {
-	if !s.input.full() || !hasRead || s.hurried {
+	if !s.input.full() || !hasRead || s.barrierWaits {
 		return true
 	}
 	s.wakeup.Notify()
-	s.chain.clock.Set(stopwatch.Blocked)
+	s.chain.stopwatch.Set(stopwatch.Blocked)
 	<-ctx.Done()
-	s.chain.clock.Set(stopwatch.Busy)
+	s.chain.stopwatch.Set(stopwatch.Busy)
 	return false
 }
 

@@ -60,8 +60,8 @@ func (w *wholeEpochs) report(partial, changed bool) {
 	}
 }
 
-// judge reports whether the open epoch is whole.
-func (w *wholeEpochs) judge(acks *Acks, link *Link) bool {
+// decideWhole reports whether the open epoch is whole.
+func (w *wholeEpochs) decideWhole(acks *Acks, link *Link) bool {
 	switch {
 	case !w.distributed || w.depth == 0:
 		if !slices.ContainsFunc(w.operators, func(n *dsl.Node) bool { return acks.Unfinished[n] }) {
@@ -87,7 +87,7 @@ func (w *wholeEpochs) judge(acks *Acks, link *Link) bool {
 // WholeFor returns the sinks for which the open epoch is whole. It is called once, after EndBarrier.
 func (ex *Execution) WholeFor(acks *Acks) (sinks []*dsl.Node) {
 	for _, w := range ex.wholes {
-		if w.judge(acks, ex.Link) {
+		if w.decideWhole(acks, ex.Link) {
 			sinks = append(sinks, w.sinks...)
 		}
 	}

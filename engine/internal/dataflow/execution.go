@@ -132,7 +132,7 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			if err := ex.build.keyedTask(t, f); err != nil {
 				return err
 			}
-			t.current, t.log = ex.open.Load, ex.build.env.NewWriter(ex.ctx)
+			t.openBarrier, t.changelog = ex.open.Load, ex.build.env.NewWriter(ex.ctx)
 			t.waiting = newWaitingResults(p, t.node, ex.build.time)
 			ex.tasks = append(ex.tasks, t)
 		}

@@ -51,11 +51,11 @@ type Builder struct {
 	sideChains  []*SideChain
 	errorChains map[*dsl.Node]*chain // see Reject
 
-	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
-	sinks      map[*dsl.Node][]*sinkInput     // likewise
-	pollers    map[*dsl.Node]*upstreamPoller  // by source
-	disorders  map[*dsl.Node]*disorder        // by the head of a fragment
-	pauses     pauses
+	watermarks   map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
+	sinks        map[*dsl.Node][]*sinkInput     // likewise
+	pollers      map[*dsl.Node]*upstreamPoller  // by source
+	disorders    map[*dsl.Node]*disorder        // by the head of a fragment
+	idleLateness idleLateness
 }
 
 // NewBuilder returns a builder whose chains live until ctx ends.
@@ -106,7 +106,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
 				stateMemory: b.env.Plan.Graph.Options.StateMemory,
 				closed:      columnar.MinTime, newest: columnar.MinTime, limit: columnar.MaxTime, tablesLimit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
-				old: oldRows{until: columnar.MinTime}, highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n), temporary: b.env.Plan.Temporary,
+				oldRows: oldRows{until: columnar.MinTime}, highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n), temporary: b.env.Plan.Temporary,
 			})
 			state.LimitEpoch(b.env.EpochFull)
 			st.tasks[i].tolerate = tolerate
@@ -131,12 +131,12 @@ func (b *Builder) senders(chains int) int {
 
 // chain instantiates a fragment.
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
-	c := &chain{head: f.Head, ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
+	c := &chain{head: f.Head, ports: map[plan.Port]*port{}, stopwatch: &stopwatch.Task{}, watermarkGauge: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty, causes: b.env.Progress.Causes,
 	}}
 	c.lastBarrier.Store(columnar.MinTime)
-	c.late, c.lose = lateRows{head: f.Head, pauses: &b.pauses, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
+	c.late, c.reportLoss = lateRows{head: f.Head, idleLateness: &b.idleLateness, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Redrives
 	}
@@ -145,7 +145,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
 	b.closers = append(b.closers, c.fails.originals.close)
 	b.measure(c, f.Head)
-	g.clock = c.clock
+	g.stopwatch = c.stopwatch
 	inputs := map[plan.Input]consumer{}
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
@@ -237,9 +237,9 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	}
 	st := b.stages[n]
 	if b.link != nil {
-		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.clock, divert)
+		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.stopwatch, divert)
 	} else {
-		s = st.exchange.NewSender(c.clock, divert)
+		s = st.exchange.NewSender(c.stopwatch, divert)
 		st.registerSender(n, s.Index, hop.From)
 	}
 	b.combine(s, hop, g)
@@ -249,10 +249,10 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 
 // measure includes a node's instance in a chain in the node's statistics.
 func (b *Builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
-	b.watermarks[n] = append(b.watermarks[n], c.reached)
+	b.watermarks[n] = append(b.watermarks[n], c.watermarkGauge)
 	account := &b.env.Progress.Node(n).Time
 	c.hasCode = c.hasCode || b.code[account] != nil
-	return c.clock.Timer(account)
+	return c.stopwatch.Timer(account)
 }
 
 // port returns a port of the chain, creating it on first use.
@@ -309,7 +309,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
 	s.log, s.out = log, b.env.NewSinkWriter(b.ctx, n)
-	s.tagger, _ = log.(connector.ProvisionalSink)
+	s.provisional, _ = log.(connector.ProvisionalSink)
 	b.closers = append(b.closers, log.Close)
 	if o, ok := log.(connectors.LogOpener); ok {
 		if err := o.Open(b.ctx); err != nil {
@@ -352,7 +352,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	} else if ok {
 		t.chain.versions = v
 	}
-	t.own = b.newOwnTable(t)
+	t.ownTable = b.newOwnTable(t)
 	t.chain.fails.waited = newWaitedRows(b.env.Plan, t)
 	t.clock.fragment, t.clock.bounded = f, b.env.Plan.Graph.Bounded()
 	b.closers = append(b.closers, t.op.Close)
@@ -418,7 +418,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, input: b.input, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), epochFull: b.env.EpochFull,
 	}
-	t.use(b.ctx, at.Source, at.Split, reader)
+	t.setReader(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
 	t.droppedKeys = outputs.DroppedKeys(b.env.Plan.Graph, n)
 	t.asOf.began = b.began
@@ -427,14 +427,14 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.reading = b.link.newReading(n)
 	t.redriveQueue = redriveQueue{source: at.Source, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	b.startTime(t, at, streams)
-	t.checks = newWriterChecks(&b.env, t)
+	t.checks = newUpstreamChecks(&b.env, t)
 	b.shareOrder(t)
-	b.pauses.watch(t)
+	b.idleLateness.watch(t)
 	if b.env.Plan.Indexed(n) {
-		t.rises = newTimeIndexBuilder()
+		t.timeIndex = newTimeIndexBuilder()
 	}
 	if at.Arrivals != nil || b.env.Plan.RecordsArrivals(n) {
-		t.event.stamper = arrivals.NewStamper(at.Arrivals)
+		t.assigner.stamper = arrivals.NewStamper(at.Arrivals)
 	}
 	t.keepsWatermark = b.env.Plan.KeepsOwnWatermarks(n)
 	t.releasable.Store(b.env.Plan.ReleasesAtEnd(n))

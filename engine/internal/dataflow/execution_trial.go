@@ -21,12 +21,12 @@ type Script struct {
 	// Graph is the pipeline's, with sources that read the supplied rows.
 	Graph *dsl.Graph
 
-	g       *Execution
-	sources map[string]*trialSource
-	each    int        // rows per chunk; 0 means all
-	rng     *rand.Rand // nil reads chunks in order
-	chunks  int        // number supplied so far
-	now     int64      // the latest time of any Advance
+	execution *Execution
+	sources   map[string]*trialSource
+	each      int        // rows per chunk; 0 means all
+	rng       *rand.Rand // nil reads chunks in order
+	chunks    int        // number supplied so far
+	now       int64      // the latest time of any Advance
 }
 
 // NewScript returns a script for g, with the substitutes that sink creates for its sinks. A seed other
@@ -115,7 +115,7 @@ func (t *Script) Advance(source string, to int64) {
 // Begin takes the place of a new execution's goroutines. loaded is set once an epoch has committed,
 // since the first one loads the tables.
 func (t *Script) Begin(ex *Execution, loaded bool) error {
-	t.g = ex
+	t.execution = ex
 	for _, task := range ex.tasks {
 		task.clock.arrival = func() int64 { return t.now }
 		task.load.ready = loaded && task.load.awaiting
@@ -129,8 +129,8 @@ func (t *Script) Begin(ex *Execution, loaded bool) error {
 		s.awaits = nil
 		s.pause = &pause{}
 		s.chain.loaded = true
-		if s.event != nil {
-			s.event.arrival = nil
+		if s.assigner != nil {
+			s.assigner.arrival = nil
 		}
 		if err := s.sendWatermark(); err != nil {
 			return err
@@ -141,7 +141,7 @@ func (t *Script) Begin(ex *Execution, loaded bool) error {
 
 // Play processes all supplied rows, and then the barrier of e.
 func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
-	for _, s := range t.g.splits {
+	for _, s := range t.execution.splits {
 		if k := s.chain.commits; k != nil { // the rows of an epoch are one transaction
 			k.fixed, k.stamps.All = true, int64(t.chunks)
 		}
@@ -149,7 +149,7 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 	if err := t.readWholeTables(ctx); err != nil {
 		return nil, err
 	}
-	for s := nextSplit(t.g.splits, t.rng); s != nil; s = nextSplit(t.g.splits, t.rng) {
+	for s := nextSplit(t.execution.splits, t.rng); s != nil; s = nextSplit(t.execution.splits, t.rng) {
 		if at := s.reader.(*trialReader).next().reached; at != columnar.MinTime {
 			s.time.Observe(eventtime.Rows{EventTime: []int64{at}, Reached: []int64{at}, Before: []int64{0}})
 		}
@@ -163,7 +163,7 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 			return nil, context.Cause(ctx)
 		}
 	}
-	for _, s := range t.g.splits {
+	for _, s := range t.execution.splits {
 		if s.time.IsTable() { // it has been read to its end, and time does not pass
 			s.time.SkipTableWait()
 		}
@@ -172,10 +172,10 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 		}
 	}
 	e.now = t.now
-	acks := newAcks(t.g.parties, t.g.build.input)
-	t.g.open.Store(&barrierRequest{e, acks})
-	for _, s := range t.g.splits {
-		if err := s.endEpoch(t.g.open.Load()); err != nil {
+	acks := newAcks(t.execution.parties, t.execution.build.input)
+	t.execution.open.Store(&barrierRequest{e, acks})
+	for _, s := range t.execution.splits {
+		if err := s.endEpoch(t.execution.open.Load()); err != nil {
 			return nil, err
 		}
 	}
@@ -184,7 +184,7 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 
 // Resume lets the tasks continue after e was announced.
 func (t *Script) Resume(e *Epoch) error {
-	for _, task := range t.g.tasks {
+	for _, task := range t.execution.tasks {
 		if err := task.startEpoch(e); err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func (t *Script) Resume(e *Epoch) error {
 
 // readWholeTables reads an epoch's reference files before its other input, as a run does.
 func (t *Script) readWholeTables(ctx context.Context) error {
-	for _, s := range t.g.splits {
+	for _, s := range t.execution.splits {
 		for r := s.reader.(*trialReader); r.source.whole && r.next() != nil; {
 			if err := s.step(ctx, ctx); err != nil {
 				return err
@@ -218,7 +218,7 @@ func (t *Script) turns() int {
 // work lets the tasks process up to the given number of messages.
 func (t *Script) work(messages int) error {
 	for ; messages > 0; messages-- {
-		worked, err := t.takeTurn()
+		worked, err := t.processOneMessage()
 		if !worked || err != nil {
 			return err
 		}
@@ -226,21 +226,21 @@ func (t *Script) work(messages int) error {
 	return nil
 }
 
-// takeTurn lets one task process one message. It returns false if there is none.
-func (t *Script) takeTurn() (bool, error) {
+// processOneMessage lets one task process one message. It returns false if there is none.
+func (t *Script) processOneMessage() (bool, error) {
 	first, sender := 0, 0
-	if t.rng != nil && len(t.g.tasks) > 0 {
-		first, sender = t.rng.IntN(len(t.g.tasks)), t.rng.IntN(1<<16)
+	if t.rng != nil && len(t.execution.tasks) > 0 {
+		first, sender = t.rng.IntN(len(t.execution.tasks)), t.rng.IntN(1<<16)
 	}
-	for i := range t.g.tasks {
-		task := t.g.tasks[(first+i)%len(t.g.tasks)]
+	for i := range t.execution.tasks {
+		task := t.execution.tasks[(first+i)%len(t.execution.tasks)]
 		from, m, aligned, ok := task.inbox.Poll(sender)
 		if !ok {
 			continue
 		}
 		err := task.handle(from, m)
 		if err == nil && aligned {
-			err = task.report(t.g.open.Load())
+			err = task.report(t.execution.open.Load())
 		}
 		return true, err
 	}

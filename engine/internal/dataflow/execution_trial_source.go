@@ -20,7 +20,7 @@ import (
 type trialSource struct {
 	node        *dsl.Node
 	partitions  [][]chunk
-	times       *eventTime    // nil: the source declares none
+	times       *timeAssigner // nil: the source declares none
 	top         int64         // the highest event time so far, over all partitions
 	partitionOf map[int64]int // the partition of each event time, if rows are spread
 	start       int           // the partition of the first row
@@ -40,7 +40,7 @@ type chunk struct {
 func newTrialSource(n *dsl.Node, partitions int) *trialSource {
 	s := &trialSource{node: n, partitions: make([][]chunk, partitions), top: columnar.MinTime, partitionOf: map[int64]int{}}
 	if n.EventTime != nil && !n.EventTime.Arrival {
-		s.times = newEventTime(n)
+		s.times = newTimeAssigner(n)
 	}
 	return s
 }
@@ -64,7 +64,7 @@ func (s *trialSource) add(number *int, b *columnar.Batch, each int) {
 func (s *trialSource) spread(number *int, b *columnar.Batch) error {
 	times := slices.Repeat([]int64{columnar.MinTime}, b.Rows)
 	if s.times != nil {
-		all, timed, err := s.times.read(b, nil, nil, nil, func(int32, error) {})
+		all, timed, err := s.times.extractTimes(b, nil, nil, nil, func(int32, error) {})
 		if err != nil {
 			return err
 		}

@@ -10,17 +10,17 @@ import (
 
 // watched puts a goroutine under a watchdog, if its chains have code of the program.
 func (ex *Execution) watched(run func(context.Context) error, chains ...*chain) func(context.Context) error {
-	var clocks []*stopwatch.Task
+	var watches []*stopwatch.Task
 	for _, c := range chains {
 		if c.hasCode {
-			clocks = append(clocks, c.clock)
+			watches = append(watches, c.stopwatch)
 		}
 	}
-	if len(clocks) == 0 {
+	if len(watches) == 0 {
 		return run
 	}
 	return func(ctx context.Context) error {
-		d := ex.build.env.Progress.Watch(ctx, func() monitor.Activity { return ex.activity(clocks) })
+		d := ex.build.env.Progress.Watch(ctx, func() monitor.Activity { return ex.activity(watches) })
 		defer d.Stop()
 		ex.watchdogs.Store(d, nil)
 		return run(ctx)
@@ -28,10 +28,10 @@ func (ex *Execution) watched(run func(context.Context) error, chains ...*chain) 
 }
 
 // activity returns the node with a program's code that is busy on one of the clocks.
-func (ex *Execution) activity(clocks []*stopwatch.Task) monitor.Activity {
+func (ex *Execution) activity(watches []*stopwatch.Task) monitor.Activity {
 	var latest monitor.Activity
-	for _, clock := range clocks {
-		account, since := clock.Busy()
+	for _, watch := range watches {
+		account, since := watch.Busy()
 		if n := ex.build.code[account]; n != nil && since >= latest.Since {
 			latest = monitor.Activity{Node: n, Since: since}
 		}

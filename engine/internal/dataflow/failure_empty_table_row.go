@@ -31,8 +31,8 @@ type emptyRows struct {
 // rowValues holds the encoded values of some columns of a row, by name.
 type rowValues map[string]string
 
-// excuses reports whether a row that has failed in an operator is the row for an empty table, or was joined with it.
-func (r *emptyRows) excuses(n *dsl.Node, b *columnar.Batch, row int32, cause error) bool {
+// isEmptyTableRow reports whether a row that has failed in an operator is the row for an empty table, or was joined with it.
+func (r *emptyRows) isEmptyTableRow(n *dsl.Node, b *columnar.Batch, row int32, cause error) bool {
 	r.find.Do(r.findValues)
 	if !slices.ContainsFunc(r.values[n.Name], func(v rowValues) bool { return v.match(valuesOf(b, row)) }) {
 		return false

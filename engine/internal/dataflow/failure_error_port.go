@@ -110,7 +110,7 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 	}
 	s.rebuild.Add(failure)
 	healthy, redriven := s.err == nil, s.entryOf(b.Pos, row)
-	s.take(node, cause, origin(b, row), redriven, func(r *errorRows) {
+	s.applyPolicy(node, cause, origin(b, row), redriven, func(r *errorRows) {
 		r.trace(b.Traces.At(row))
 		r.origin(b.Pos, row)
 		if b.EventTime != nil {
@@ -150,7 +150,7 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 	s.spans.Failed(node, e.Trace)
 	s.rebuild.Add(redrive.Failure{Node: node, Place: redrive.Place{Split: split.ID, Offset: e.Offset}, Cause: e.Err})
 	healthy := s.err == nil
-	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), s.entering, func(r *errorRows) {
+	s.applyPolicy(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), s.entering, func(r *errorRows) {
 		r.trace(e.Trace)
 		r.cols[2].AppendString(node.Name)
 		r.cols[3].AppendString(split.ID)
@@ -165,8 +165,8 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 	}
 }
 
-// take applies a node's policy to a failed row. redriven is nil unless the row is of a dead letter.
-func (s *failureSink) take(node *dsl.Node, cause error, at string, redriven *redrive.Entry, fill func(*errorRows)) {
+// applyPolicy applies a node's policy to a failed row. redriven is nil unless the row is of a dead letter.
+func (s *failureSink) applyPolicy(node *dsl.Node, cause error, at string, redriven *redrive.Entry, fill func(*errorRows)) {
 	stats := s.stats(node)
 	failed := stats.Errors.Add(1) - stats.RedriveErrors.Load()
 	policy := node.OnError

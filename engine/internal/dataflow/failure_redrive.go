@@ -96,7 +96,7 @@ func shownKey(source *dsl.Node, r *connector.FailedRecord) []byte {
 // enter pushes the rows and errors of a record along its route.
 func (s *splitTask) enter(ctx context.Context, e *redrive.Entry, rd *connectors.Read) error {
 	redriveFilter := newRedriveFilter(e)
-	defer s.chain.follow(e, redriveFilter, s.redriveQueue.table)()
+	defer s.chain.restrictToRoute(e, redriveFilter, s.redriveQueue.table)()
 	rows := int64(len(rd.Errors))
 	if hasRows(rd) {
 		rows += int64(rd.Batch.Rows)
@@ -120,12 +120,12 @@ func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connect
 		return err
 	}
 	if e.Record.Split == s.split.ID {
-		s.rises.addRedriven(b, e.Record.Offset)
+		s.timeIndex.addRedriven(b, e.Record.Offset)
 	}
 	if s.time.IsTable() {
 		s.chain.setTableTime(s.time.Watermark(), s.time.InSnapshot())
 	}
-	s.noteLateDownstream(e, b)
+	s.markLateDownstream(e, b)
 	s.chain.forwarding.begin(s.redriveQueue.decoder, s.record)
 	if err := s.chain.pushRead(s.node, b); err != nil || !redriveFilter.missed() {
 		return err
@@ -138,14 +138,14 @@ func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connect
 // timeOfEntry returns the rows of a record with all their columns and times, and leaves the split's clock as it is.
 func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*columnar.Batch, error) {
 	b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
-	if err != nil || s.event == nil {
+	if err != nil || s.assigner == nil {
 		return b, err
 	}
-	open, stamper := s.event.open, s.event.stamper
-	s.event.open = nil    // no rows follow it
-	s.event.stamper = nil // by its recorded time it would be late
-	b, err = s.event.assign(ctx, b, rd, s.time.Scratch(), s.chain.fails)
-	s.event.open, s.event.stamper = open, stamper
+	open, stamper := s.assigner.open, s.assigner.stamper
+	s.assigner.open = nil    // no rows follow it
+	s.assigner.stamper = nil // by its recorded time it would be late
+	b, err = s.assigner.assign(ctx, b, rd, s.time.Scratch(), s.chain.fails)
+	s.assigner.open, s.assigner.stamper = open, stamper
 	if err != nil {
 		return nil, err
 	}
@@ -155,9 +155,9 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 	return b, nil
 }
 
-// noteLateDownstream notes whether b will be late at an operator that another task feeds, by its watermark or by that
+// markLateDownstream notes whether b will be late at an operator that another task feeds, by its watermark or by that
 // operator's floor. The rows may get there only after their outcome has been committed.
-func (s *splitTask) noteLateDownstream(e *redrive.Entry, b *columnar.Batch) {
+func (s *splitTask) markLateDownstream(e *redrive.Entry, b *columnar.Batch) {
 	if len(e.Route.Distant) == 0 || b.Before == nil {
 		return
 	}
@@ -172,9 +172,9 @@ func (s *splitTask) noteLateDownstream(e *redrive.Entry, b *columnar.Batch) {
 	}
 }
 
-// follow makes the chain pass rows only along an entry's route, until the returned function is called. Unless they
+// restrictToRoute makes the chain pass rows only along an entry's route, until the returned function is called. Unless they
 // are the newest of their keys, the rows keep their own times, so that they replace no later row of a table.
-func (c *chain) follow(e *redrive.Entry, redriveFilter *redriveFilter, newest bool) (restore func()) {
+func (c *chain) restrictToRoute(e *redrive.Entry, redriveFilter *redriveFilter, newest bool) (restore func()) {
 	all := map[*port][]consumer{}
 	for key, p := range c.ports {
 		all[p], p.outs = p.outs, nil

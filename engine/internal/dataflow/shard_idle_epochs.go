@@ -47,10 +47,10 @@ func (l *Link) HasNews() bool {
 		return true
 	}
 	var pace time.Duration
-	if l.said.Flags&exchange.Ticking != 0 && len(l.sinks) == 0 { // another pipeline may wait for any advance
-		pace = time.Since(l.said.at) + tickLag
+	if l.lastSent.Flags&exchange.Ticking != 0 && len(l.sinks) == 0 { // another pipeline may wait for any advance
+		pace = time.Since(l.lastSent.at) + tickLag
 	}
-	return l.said.differs(l.standing(), pace, l.build.env.Plan.Graph.Options.MaxSkew > 0)
+	return l.lastSent.differs(l.currentBarrier(), pace, l.build.env.Plan.Graph.Options.MaxSkew > 0)
 }
 
 // differs reports whether now has more to say than that watermarks have risen by up to pace. If splits wait for
@@ -65,16 +65,16 @@ func (b *lastBarrier) differs(now exchange.Barrier, pace time.Duration, splitsWa
 	})
 }
 
-// say makes b the last barrier, and sets its flag Ticking.
-func (l *Link) say(b *exchange.Barrier) {
+// recordBarrier makes b the last barrier, and sets its flag Ticking.
+func (l *Link) recordBarrier(b *exchange.Barrier) {
 	now := time.Now()
-	if l.said.differs(*b, 0, false) {
-		l.said.moved = now
+	if l.lastSent.differs(*b, 0, false) {
+		l.lastSent.moved = now
 	}
-	if now.Sub(l.said.moved) < tickLag {
+	if now.Sub(l.lastSent.moved) < tickLag {
 		b.Flags |= exchange.Ticking
 	}
-	l.said.Barrier, l.said.at = *b, now
+	l.lastSent.Barrier, l.lastSent.at = *b, now
 	if tookRows := slices.ContainsFunc(l.input.taken, func(rows int64) bool { return rows > 0 }); l.input.times != nil && (tookRows || l.newest == nil) {
 		l.newest = map[*dsl.Node]int64{}
 		for i, f := range l.build.env.Plan.Sources {

@@ -26,14 +26,14 @@ func (l *Link) openInlets() error {
 	if l == nil {
 		return nil
 	}
-	clock, sinks := &stopwatch.Task{}, map[*dsl.Node]*inlet{}
-	clock.Timer(&stopwatch.Account{}) // no node is charged with the time
+	watch, sinks := &stopwatch.Task{}, map[*dsl.Node]*inlet{}
+	watch.Timer(&stopwatch.Account{}) // no node is charged with the time
 	for _, hop := range l.hops {
 		in, n := &inlet{}, hop.To
 		switch {
 		case plan.Keyed(n):
 			st := l.build.stages[n]
-			in.sender = st.exchange.NewSender(clock, nil)
+			in.sender = st.exchange.NewSender(watch, nil)
 			st.registerSender(n, in.sender.Index, hop.From)
 			l.refitInputs(in.sender)
 		case sinks[n] != nil:
@@ -57,7 +57,7 @@ func (b *Builder) loneSink(n *dsl.Node) (*sinkInput, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sink %s: %w", n.Name, err)
 	}
-	c.reached.Set(columnar.MaxTime) // it holds nothing back
+	c.watermarkGauge.Set(columnar.MaxTime) // it holds nothing back
 	return b.sink(c, n, g)
 }
 
@@ -85,7 +85,7 @@ func (l *Link) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		heard, err := r.hear(barriers)
+		heard, err := r.mergeBarriers(barriers)
 		if err != nil {
 			return err
 		}
@@ -141,8 +141,8 @@ func (in *inlet) write(a exchange.Arrival) error {
 	if err != nil {
 		return fmt.Errorf("sink %s: rows from another shard: %w", in.sink.node.Name, err)
 	}
-	in.sink.gate.clock.Set(stopwatch.Busy)
-	defer in.sink.gate.clock.Set(stopwatch.Idle)
+	in.sink.gate.stopwatch.Set(stopwatch.Busy)
+	defer in.sink.gate.stopwatch.Set(stopwatch.Idle)
 	if err := in.sink.Push(b); err != nil {
 		return err
 	}
@@ -150,8 +150,8 @@ func (in *inlet) write(a exchange.Arrival) error {
 	return in.sink.fails.flush()
 }
 
-// hear sums up the barriers of an epoch, and passes on what they mean for the tasks and the splits.
-func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
+// mergeBarriers sums up the barriers of an epoch, and passes on what they mean for the tasks and the splits.
+func (r *receiver) mergeBarriers(barriers [][]byte) (*Heard, error) {
 	sources := r.build.env.Plan.Sources
 	var tallies []exchange.Tally
 	var others []exchange.Barrier
@@ -183,7 +183,7 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 			return nil, err
 		}
 	}
-	r.share(h.times)
+	r.publishSummaries(h.times)
 	r.sinks.hear(others)
 	r.tallies.Store(&tallies)
 	unfinished := h.Any&exchange.Unfinished != 0

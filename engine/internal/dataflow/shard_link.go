@@ -87,7 +87,7 @@ type Link struct {
 	// The coordinator owns these.
 	open        uint64
 	input       *Heard              // of the open epoch, or the last
-	said        lastBarrier         // its Fronts are nil before the first
+	lastSent    lastBarrier         // its Fronts are nil before the first
 	newest      map[*dsl.Node]int64 // by source, a time that no row has exceeded which the tasks have taken; nil if unknown
 	truncations []*truncation
 	asOf        *inputTimes // of the open epoch, or the last
@@ -96,8 +96,8 @@ type Link struct {
 // truncation is a table's truncation that a split of this shard waits for.
 type truncation struct {
 	*exchange.Truncation
-	hop    int
-	saidIn uint64 // the last epoch whose barrier has asked for it
+	hop     int
+	askedIn uint64 // the last epoch whose barrier has asked for it
 }
 
 func (b *Builder) newLink() *Link {
@@ -164,7 +164,7 @@ func (l *Link) resume(splits []*splitTask, sinks sinkWatermarks) {
 	for source := range l.seen {
 		unknown[source] = eventtime.Unheard
 	}
-	l.share(unknown)
+	l.publishSummaries(unknown)
 	for hop, in := range l.inlets {
 		if in.sender == nil {
 			continue
@@ -179,8 +179,8 @@ func (l *Link) resume(splits []*splitTask, sinks sinkWatermarks) {
 	}
 }
 
-// share shows the splits where those of the other shards are.
-func (l *Link) share(elsewhere map[*dsl.Node]eventtime.Summary) {
+// publishSummaries shows the splits where those of the other shards are.
+func (l *Link) publishSummaries(elsewhere map[*dsl.Node]eventtime.Summary) {
 	for source, t := range elsewhere {
 		l.seen[source].Store(t.Seen)
 	}
@@ -239,7 +239,7 @@ func (l *Link) passBarrier(e *Epoch) {
 // Barrier returns what the shard tells the others after EndBarrier, and whether any of it is news to their
 // tasks. The caller adds its flags.
 func (l *Link) Barrier() (b exchange.Barrier, news bool) {
-	b = l.standing()
+	b = l.currentBarrier()
 	b.Tallies = append(b.Tallies, l.asOf.tallies(l.hops)...)
 	for hop, outlets := range l.outlets {
 		for _, o := range outlets {
@@ -255,14 +255,14 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 		}
 	}
 	b.Truncations = l.askForTruncations()
-	news = l.said.Fronts == nil || !slices.Equal(b.Fronts, l.said.Fronts) || len(b.Truncations) > 0
-	l.say(&b)
+	news = l.lastSent.Fronts == nil || !slices.Equal(b.Fronts, l.lastSent.Fronts) || len(b.Truncations) > 0
+	l.recordBarrier(&b)
 	l.open++
 	return b, news
 }
 
-// standing returns a barrier with the watermarks that the chains had at their last ones.
-func (l *Link) standing() (b exchange.Barrier) {
+// currentBarrier returns a barrier with the watermarks that the chains had at their last ones.
+func (l *Link) currentBarrier() (b exchange.Barrier) {
 	b.Fronts = slices.Repeat([]exchange.Front{exchange.Complete}, len(l.hops))
 	for hop, outlets := range l.outlets {
 		if l.hops[hop].To.Kind == dsl.Sink {
@@ -321,12 +321,12 @@ func (l *Link) Balance() []int64 {
 func (l *Link) askForTruncations() (asked []exchange.TruncatedHop) {
 	l.truncations = slices.DeleteFunc(l.truncations, func(t *truncation) bool {
 		switch {
-		case t.saidIn == l.open-1:
-		case t.saidIn != 0 && l.input.Any&exchange.Unfinished == 0:
+		case t.askedIn == l.open-1:
+		case t.askedIn != 0 && l.input.Any&exchange.Unfinished == 0:
 			t.Finish()
 			return true
 		default:
-			t.saidIn, asked = l.open, append(asked, exchange.TruncatedHop{Hop: t.hop, At: t.TimeFor(l.hops[t.hop].To), Step: t.Step})
+			t.askedIn, asked = l.open, append(asked, exchange.TruncatedHop{Hop: t.hop, At: t.TimeFor(l.hops[t.hop].To), Step: t.Step})
 		}
 		return false
 	})

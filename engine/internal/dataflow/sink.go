@@ -145,11 +145,11 @@ type sinkInput struct {
 	onlyFinal    bool // see ledger.Stream.HoldBack
 	holdsTable   bool // see plan.Plan.HoldsTable
 
-	log    connectors.LogSink        // this chain's own instance
-	tagger connector.ProvisionalSink // log, if it is one
-	hashes []uint64                  // for tagger, by row
-	out    Writer
-	write  func(*columnar.Batch, func(int32, error)) error // used if log is nil
+	log         connectors.LogSink        // this chain's own instance
+	provisional connector.ProvisionalSink // log, if it is one
+	hashes      []uint64                  // for tagger, by row
+	out         Writer
+	write       func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
 func (s *sinkInput) Push(b *columnar.Batch) error {
@@ -157,27 +157,27 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	if err := s.gate.pass(); err != nil {
 		return err
 	}
-	b, err := s.missing(s.table.withoutUnchanged(b))
+	b, err := s.rowsToWrite(s.table.withoutUnchanged(b))
 	if err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
 	if b.Len() == 0 {
 		return nil
 	}
-	if s.tags() {
-		s.tagger.MarkProvisional(s.hashes)
-		defer s.tagger.MarkProvisional(nil)
+	if s.marksProvisional() {
+		s.provisional.MarkProvisional(s.hashes)
+		defer s.provisional.MarkProvisional(nil)
 	}
 	return s.send(b)
 }
 
-// tags reports whether the rows are provisional, and their records must say so.
-func (s *sinkInput) tags() bool {
-	return s.tagger != nil && s.streamLedger != nil && s.streamLedger.Flushing() && s.node.Schema != dsl.ErrorSchema
+// marksProvisional reports whether the rows are provisional, and their records must say so.
+func (s *sinkInput) marksProvisional() bool {
+	return s.provisional != nil && s.streamLedger != nil && s.streamLedger.Flushing() && s.node.Schema != dsl.ErrorSchema
 }
 
-// missing returns the rows of b that the sink must write: not those that it got in an end-of-input flush.
-func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
+// rowsToWrite returns the rows of b that the sink must write: not those that it got in an end-of-input flush.
+func (s *sinkInput) rowsToWrite(b *columnar.Batch) (*columnar.Batch, error) {
 	switch {
 	case s.streamLedger != nil && b.Schema == dsl.ErrorSchema:
 		fresh, err := s.streamLedger.Filter(withoutRecords(b))
@@ -187,7 +187,7 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 		return b.Select(slices.Collect(fresh.Selected())), nil
 	case s.streamLedger != nil && s.onlyFinal && s.streamLedger.HoldBack(b.Len()):
 		return b.Select(nil), nil
-	case s.tags():
+	case s.marksProvisional():
 		s.hashes = slices.Grow(s.hashes[:0], b.Rows)[:b.Rows]
 		return s.streamLedger.FilterAndTag(b, s.hashes)
 	case s.streamLedger != nil:
@@ -209,7 +209,7 @@ func (s *sinkInput) send(b *columnar.Batch) error {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
 	s.observe(b)
-	s.wrote(b)
+	s.recordNewest(b)
 	s.hasOutput.raise()
 	return nil
 }
@@ -278,9 +278,9 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 // gate holds back a chain's output until the previous epoch has committed. The chain can keep
 // reading and computing meanwhile.
 type gate struct {
-	ctx   context.Context // the execution's
-	prev  *Epoch          // nil: open
-	clock *stopwatch.Task
+	ctx       context.Context // the execution's
+	prev      *Epoch          // nil: open
+	stopwatch *stopwatch.Task
 }
 
 // open reports whether pass would return immediately.
@@ -290,8 +290,8 @@ func (g *gate) pass() error {
 	if g.prev == nil {
 		return nil
 	}
-	g.clock.Set(stopwatch.Blocked)
-	defer g.clock.Set(stopwatch.Busy)
+	g.stopwatch.Set(stopwatch.Blocked)
+	defer g.stopwatch.Set(stopwatch.Busy)
 	if err := g.prev.wait(g.ctx); err != nil {
 		return err
 	}

@@ -46,9 +46,9 @@ func (b *Builder) FlushSideChains() error {
 
 // Carry gives a tag to the batches that the side chain writes to a topic. The caller's epochs must write nothing else
 // there, since a batch has one tag for all its rows.
-func (c *SideChain) Carry(tag sinkwatermark.HeaderValue) {
+func (c *SideChain) Carry(header sinkwatermark.HeaderValue) {
 	if sink, able := c.sink.log.(connector.WatermarkSink); able {
-		sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return tag, true })
+		sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return header, true })
 	}
 }
 

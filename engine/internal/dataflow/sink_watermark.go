@@ -35,7 +35,7 @@ type sinkProgress struct {
 	unshuffled bool         // readers take the watermark of its open batches from their rows
 	newest     atomic.Int64 // the highest event time that it has written
 
-	skipsTagged int64 // the count of operator.VersionEmitter.SkippedVersions at the last tag
+	skipsReported int64 // the count of operator.VersionEmitter.SkippedVersions at the last tag
 }
 
 // sinkWatermarks holds those of an execution.
@@ -51,7 +51,7 @@ func (ex *Execution) carryWatermarks() {
 	}
 	for _, n := range env.Plan.Graph.Nodes {
 		if !env.Plan.CarriesWatermark(n) {
-			ex.tagRewound(n)
+			ex.addRewindHeaders(n)
 			continue
 		}
 		target := sinkwatermark.TargetOf(n.Sink.Topic + n.Sink.TopicPrefix)
@@ -68,18 +68,18 @@ func (ex *Execution) carryWatermarks() {
 	}
 }
 
-// tagRewound gives a sink without a watermark tags all the same, if they must warn new readers of outdated records.
-func (ex *Execution) tagRewound(n *dsl.Node) {
+// addRewindHeaders gives a sink without a watermark tags all the same, if they must warn new readers of outdated records.
+func (ex *Execution) addRewindHeaders(n *dsl.Node) {
 	env := &ex.build.env
 	stamp := env.RewindStamp(n)
 	if stamp == 0 {
 		return
 	}
-	tag := env.Plan.EmptyHeader(n)
-	tag.Rewind = stamp
+	header := env.Plan.EmptyHeader(n)
+	header.Rewind = stamp
 	for _, in := range ex.build.sinks[n] {
 		if sink, able := in.log.(connector.WatermarkSink); able {
-			sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return tag, true })
+			sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return header, true })
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 	for _, in := range w.inputs {
 		in.newest.Store(columnar.MinTime)
 		if sink, able := in.log.(connector.WatermarkSink); able {
-			sink.CarryWatermark(func(apart bool) (sinkwatermark.HeaderValue, bool) { return w.nextTag(in, apart) })
+			sink.CarryWatermark(func(apart bool) (sinkwatermark.HeaderValue, bool) { return w.nextHeader(in, apart) })
 			in.carries = true
 		}
 	}
@@ -105,30 +105,30 @@ func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 
 func (w *sinkWatermark) isTable() bool { return w.template.Order.Flags&sinkwatermark.Table != 0 }
 
-// nextTag is the connector.NextTag of one chain. Rows that are in order tell a reader all by themselves, so a plain copy
+// nextHeader is the connector.NextTag of one chain. Rows that are in order tell a reader all by themselves, so a plain copy
 // keeps its records as they are. But with on_silence: wait, readers also need the watermark of the rows that are dropped.
-func (w *sinkWatermark) nextTag(in *sinkInput, apart bool) (sinkwatermark.HeaderValue, bool) {
-	tag := w.template
+func (w *sinkWatermark) nextHeader(in *sinkInput, apart bool) (sinkwatermark.HeaderValue, bool) {
+	header := w.template
 	in.unshuffled = w.keepsOrder && (w.oneSplit || apart) && !in.chain.shuffled
 	if in.unshuffled {
-		tag.Order.Flags |= sinkwatermark.Unshuffled
-		tag.Order.Disorder = in.chain.disorder.load()
-		if tag.Order.Disorder == 0 && !in.chain.head.EventTime.Waits && tag.Rewind == 0 {
-			return tag, false
+		header.Order.Flags |= sinkwatermark.Unshuffled
+		header.Order.Disorder = in.chain.disorder.load()
+		if header.Order.Disorder == 0 && !in.chain.head.EventTime.Waits && header.Rewind == 0 {
+			return header, false
 		}
 	} else {
-		tag.Order.Disorder = w.disorder()
+		header.Order.Disorder = w.disorder()
 	}
-	if v := in.chain.versions; v != nil && v.SkippedVersions() > in.skipsTagged {
-		in.skipsTagged = v.SkippedVersions()
-		tag.Order.Flags |= sinkwatermark.SkippedVersions
+	if v := in.chain.versions; v != nil && v.SkippedVersions() > in.skipsReported {
+		in.skipsReported = v.SkippedVersions()
+		header.Order.Flags |= sinkwatermark.SkippedVersions
 	}
-	reached := (*chain).present
+	reached := (*chain).currentWatermark
 	if w.isTable() { // its changes wait for the barrier, but its watermark does not
-		reached = (*chain).atBarrier
+		reached = (*chain).barrierWatermark
 	}
-	tag.Watermark = min(w.local(reached), w.elsewhere.Load())
-	return tag, true
+	header.Watermark = min(w.local(reached), w.elsewhere.Load())
+	return header, true
 }
 
 // disorder returns the least disorder of this shard's chains that have had rows.
@@ -152,10 +152,10 @@ func (w *sinkWatermark) local(of func(*chain) int64) int64 {
 	return eventtime.Shift(least, w.template.Order.OutOfOrder)
 }
 
-func (c *chain) present() int64 { return monitor.Holding([]*monitor.Gauge{c.reached}) }
+func (c *chain) currentWatermark() int64 { return monitor.Holding([]*monitor.Gauge{c.watermarkGauge}) }
 
-// atBarrier returns what an epoch can commit. A split reads on meanwhile, but an abort takes that back.
-func (c *chain) atBarrier() int64 { return c.lastBarrier.Load() }
+// barrierWatermark returns what an epoch can commit. A split reads on meanwhile, but an abort takes that back.
+func (c *chain) barrierWatermark() int64 { return c.lastBarrier.Load() }
 
 // beforeWrite ends the open batches when a split's rows begin to be shuffled: a batch has one tag for all its rows.
 func (s *sinkInput) beforeWrite() error {
@@ -166,8 +166,8 @@ func (s *sinkInput) beforeWrite() error {
 	return s.out.Flush()
 }
 
-// wrote notes the rows of a sink that carries its watermark.
-func (p *sinkProgress) wrote(b *columnar.Batch) {
+// recordNewest notes the rows of a sink that carries its watermark.
+func (p *sinkProgress) recordNewest(b *columnar.Batch) {
 	if p.carries && len(b.EventTime) > 0 {
 		p.newest.Store(max(p.newest.Load(), slices.Max(b.EventTime)))
 	}
@@ -177,7 +177,7 @@ func (p *sinkProgress) wrote(b *columnar.Batch) {
 func (all sinkWatermarks) ofShard() map[sinkwatermark.Target]int64 {
 	watermarks := map[sinkwatermark.Target]int64{}
 	for target, w := range all {
-		watermarks[target] = w.local((*chain).atBarrier)
+		watermarks[target] = w.local((*chain).barrierWatermark)
 	}
 	return watermarks
 }
@@ -203,7 +203,7 @@ func (ex *Execution) reportSinkWatermarks(acks *Acks) {
 	acks.SinkWatermarks = map[sinkwatermark.Target]int64{}
 	committed := ex.build.env.SinkWatermarks()
 	for target, w := range ex.sinkWatermarks {
-		now := min(w.local((*chain).atBarrier), w.elsewhere.Load())
+		now := min(w.local((*chain).barrierWatermark), w.elsewhere.Load())
 		acks.SinkWatermarks[target] = now
 		was, known := committed[target]
 		acks.ReleasesReaders = acks.ReleasesReaders || known && was < min(now, w.awaitedUpTo())

@@ -38,20 +38,20 @@ type splitTask struct {
 	pause        *pause
 	throttle     *pause
 	input        *epochInput
-	siblings     int           // the tasks that read its source, itself included
-	awaits       []*lookup     // it reads nothing before their tables are loaded
-	neverWaits   bool          // for its turn: other members of its changefeed would wait with it
-	acknowledges bool          // its source may keep rows until it hears of their commit
-	bounded      bool          // the pipeline is
-	checks       *writerChecks // nil if no pipeline can have written its records
+	siblings     int             // the tasks that read its source, itself included
+	awaits       []*lookup       // it reads nothing before their tables are loaded
+	neverWaits   bool            // for its turn: other members of its changefeed would wait with it
+	acknowledges bool            // its source may keep rows until it hears of their commit
+	bounded      bool            // the pipeline is
+	checks       *upstreamChecks // nil if no pipeline can have written its records
 	warn         func(source, text string)
 	droppedKeys  []outputs.TopicWarning // see warnOfDroppedKeys
 
-	record  *recordColumns // nil: all columns are the source's own
-	event   *eventTime     // nil: the source declares none
-	arrival *arrivalClock
-	asOf    splitAsOf
-	rises   *timeIndexBuilder // nil: the split has no event-time index
+	record    *recordColumns // nil: all columns are the source's own
+	assigner  *timeAssigner  // nil: the source declares none
+	arrival   *arrivalClock
+	asOf      splitAsOf
+	timeIndex *timeIndexBuilder // nil: the split has no event-time index
 
 	redriveQueue redriveQueue // see failure_redrive.go
 	file         successor
@@ -67,11 +67,11 @@ type splitTask struct {
 	readUpTo time.Time        // see lag.Progress.Time
 
 	// See source_transactions.go.
-	partial     bool // position lies within a transaction
-	hurried     bool // a barrier waits for its end
-	epochFull   func() bool
-	truncation  *exchange.Truncation // of pending
-	truncatedAt eventtime.Truncation
+	partial      bool // position lies within a transaction
+	barrierWaits bool // a barrier waits for its end
+	epochFull    func() bool
+	truncation   *exchange.Truncation // of pending
+	truncatedAt  eventtime.Truncation
 
 	// See shard_link.go.
 	distributed        bool // the pipeline is
@@ -90,21 +90,21 @@ type splitTask struct {
 	releasable atomic.Bool // downstream tasks need not wait for it once it has ended
 }
 
-// use makes the task read a split. A second reader of it lives until ctx ends.
-func (s *splitTask) use(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
+// setReader makes the task read a split. A second reader of it lives until ctx ends.
+func (s *splitTask) setReader(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
 	s.split, s.reader = split, reader
 	s.originals, _ = reader.(connectors.OriginalReader)
 	switch n := s.node; {
 	case n.RecordTimes:
-		s.event = &eventTime{node: n}
+		s.assigner = &timeAssigner{node: n}
 	case n.EventTime != nil:
-		s.event = newEventTime(n)
-		s.event.arrival = s.arrival
-		s.event.tags, _ = reader.(connector.WatermarkReader)
+		s.assigner = newTimeAssigner(n)
+		s.assigner.arrival = s.arrival
+		s.assigner.headerReader, _ = reader.(connector.WatermarkReader)
 		if n.Source.Rereads {
-			s.event.open = func(_ context.Context, pos []byte) (connectors.Reader, error) { return source.Open(ctx, split, pos) }
+			s.assigner.open = func(_ context.Context, pos []byte) (connectors.Reader, error) { return source.Open(ctx, split, pos) }
 		}
-		s.event.lookThrough(reader)
+		s.assigner.useReaderLookahead(reader)
 	}
 }
 
@@ -116,7 +116,7 @@ func (s *splitTask) begin() error {
 // step reads once and pushes the result through the chain.
 func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if s.ended.Load() {
-		s.chain.clock.Set(stopwatch.Idle)
+		s.chain.stopwatch.Set(stopwatch.Idle)
 		<-readCtx.Done()
 		return nil
 	}
@@ -129,7 +129,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if s.detachedFromSource {
 		return s.end()
 	}
-	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx) || !s.awaitRoom(readCtx, s.dirty.Load())) {
+	if !s.reading.open && (!s.awaitUnpaused(readCtx) || !s.awaitTables(readCtx) || !s.awaitRoom(readCtx, s.dirty.Load())) {
 		return nil
 	}
 	if len(s.redriveQueue.waiting) > 0 {
@@ -216,17 +216,17 @@ func (s *splitTask) awaitTurn(ctx context.Context) bool {
 	if s.time.askForTurn(s.outputWatermark()) {
 		return true
 	}
-	if s.hurried {
+	if s.barrierWaits {
 		return s.time.withdraw()
 	}
 	s.caughtUp.Store(s.pending.AtEnd)
 	s.drained.Store(true) // the epoch must not wait for its rows
 	s.wakeup.Notify()
-	s.chain.clock.Set(stopwatch.Blocked)
+	s.chain.stopwatch.Set(stopwatch.Blocked)
 	if !s.time.waitForTurn(ctx) {
 		return false
 	}
-	s.chain.clock.Set(stopwatch.Busy)
+	s.chain.stopwatch.Set(stopwatch.Busy)
 	s.drained.Store(false)
 	return true
 }
@@ -234,13 +234,13 @@ func (s *splitTask) awaitTurn(ctx context.Context) bool {
 // read calls the reader and measures the result.
 func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 	s.limitBatch()
-	s.chain.clock.Set(stopwatch.Reading)
+	s.chain.stopwatch.Set(stopwatch.Reading)
 	rd, err := s.reader.Read(ctx)
 	if err != nil || len(rd.Errors) == 0 && (rd.Batch == nil || rd.Batch.Rows == 0) {
-		s.chain.clock.Set(stopwatch.Busy) // the whole call was a wait
+		s.chain.stopwatch.Set(stopwatch.Busy) // the whole call was a wait
 		return rd, err
 	}
-	s.chain.clock.EndRead(rd.Waited)
+	s.chain.stopwatch.EndRead(rd.Waited)
 	s.measure(rd)
 	return rd, nil
 }
@@ -337,13 +337,13 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 			return fmt.Errorf("source %s, split %s: record: %w", s.node.Name, s.split.ID, err)
 		}
 		newestFast := s.time.NewestFastRow()
-		b, err = s.event.assign(ctx, b, rd, s.time.Split, s.chain.fails)
+		b, err = s.assigner.assign(ctx, b, rd, s.time.Split, s.chain.fails)
 		if err != nil {
 			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 		}
 		s.time.RecordRead(time.Now())
-		s.rises.add(b, s.time.NewestRow())
-		s.noteOrder(newestFast)
+		s.timeIndex.add(b, s.time.NewestRow())
+		s.publishDisorder(newestFast)
 		if s.time.IsTable() {
 			s.chain.setTableTime(s.time.Watermark(), s.time.InSnapshot())
 		}
@@ -352,7 +352,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if err := s.chain.pushStamped(s.node, b, rd.Timestamps); err != nil {
 			return err
 		}
-		s.chain.late.follow(s.time.MaxEventTime(), b)
+		s.chain.late.trackLeader(s.time.MaxEventTime(), b)
 	}
 	for _, e := range rd.Errors {
 		s.chain.fails.undecoded(s.node, s.split, e)
@@ -381,7 +381,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if s.node.Source.Whole && rd.AtEnd {
 		return s.release()
 	}
-	if rows > 0 && s.event == nil || !rd.AtEnd && rows+len(rd.Errors) > 0 { // rows with an event time have woken it
+	if rows > 0 && s.assigner == nil || !rd.AtEnd && rows+len(rd.Errors) > 0 { // rows with an event time have woken it
 		s.time.Wake()
 	}
 	s.endRead(rd.AtEnd)
@@ -435,16 +435,16 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position
 	}
-	report.Marks, report.Index = s.marks, s.rises.take()
-	if s.event != nil {
-		report.Arrivals = s.event.stamper.Take()
+	report.Marks, report.Index = s.marks, s.timeIndex.flush()
+	if s.assigner != nil {
+		report.Arrivals = s.assigner.stamper.Take()
 	}
 	s.marks = nil
 	s.rows = 0
 	s.dirty.Store(false)
 	s.requested.Store(false)
 	s.gate.prev, s.input = req.epoch, req.acks.nextInput
-	s.reportFront(req.acks)
+	s.reportWatermarkStatus(req.acks)
 	req.acks.split(report, s.redriveQueue.entered)
 	s.redriveQueue.entered = nil
 	return nil

@@ -99,9 +99,9 @@ func (f *feedTask) failure(err error) error {
 func (f *feedTask) each(do func(i int, m *splitTask) error) error {
 	for _, i := range f.order {
 		m := f.members[i]
-		m.chain.clock.Set(stopwatch.Busy)
+		m.chain.stopwatch.Set(stopwatch.Busy)
 		err := do(i, m)
-		m.chain.clock.Set(stopwatch.Idle)
+		m.chain.stopwatch.Set(stopwatch.Idle)
 		if err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (f *feedTask) each(do func(i int, m *splitTask) error) error {
 func (f *feedTask) begin() error { return f.each(func(_ int, m *splitTask) error { return m.begin() }) }
 
 func (f *feedTask) step(ctx, readCtx context.Context) error {
-	if err := f.confirm(ctx); err != nil || !f.awaitSteps(readCtx) || !f.members[0].awaitTables(readCtx) {
+	if err := f.confirm(ctx); err != nil || !f.awaitUnpaused(readCtx) || !f.members[0].awaitTables(readCtx) {
 		return err
 	}
 	for _, m := range f.members {
@@ -121,7 +121,7 @@ func (f *feedTask) step(ctx, readCtx context.Context) error {
 		}
 	}
 	if !f.partial && f.whole.wanted.Load() {
-		f.rest(readCtx)
+		f.awaitWholeEpoch(readCtx)
 		return nil
 	}
 	if f.pending == nil {
@@ -153,8 +153,8 @@ func (f *feedTask) confirm(ctx context.Context) error {
 	return nil
 }
 
-// awaitSteps is splitTask.awaitSteps for all members.
-func (f *feedTask) awaitSteps(ctx context.Context) bool {
+// awaitUnpaused is splitTask.awaitUnpaused for all members.
+func (f *feedTask) awaitUnpaused(ctx context.Context) bool {
 	first := f.members[0]
 	if !first.paused() {
 		return true
@@ -163,14 +163,14 @@ func (f *feedTask) awaitSteps(ctx context.Context) bool {
 		if m.pause.suspended.Load() {
 			m.endIdleness()
 		}
-		m.chain.clock.Set(stopwatch.Blocked)
+		m.chain.stopwatch.Set(stopwatch.Blocked)
 		defer m.skipPause(time.Now())
 	}
-	return first.awaitSteps(ctx)
+	return first.awaitUnpaused(ctx)
 }
 
-// rest waits for a whole epoch, or until ctx ends.
-func (f *feedTask) rest(ctx context.Context) {
+// awaitWholeEpoch waits for a whole epoch, or until ctx ends.
+func (f *feedTask) awaitWholeEpoch(ctx context.Context) {
 	f.askForBarrier()
 	select {
 	case <-f.whole.reached:
@@ -182,7 +182,7 @@ func (f *feedTask) rest(ctx context.Context) {
 // askForBarrier tells the coordinator that the changefeed can add nothing to the open epoch.
 func (f *feedTask) askForBarrier() {
 	for _, m := range f.members {
-		m.chain.clock.Set(stopwatch.Blocked)
+		m.chain.stopwatch.Set(stopwatch.Blocked)
 		m.drained.Store(true)
 	}
 	f.members[0].requestBarrier()
@@ -191,8 +191,8 @@ func (f *feedTask) askForBarrier() {
 
 // read sets pending, unless readCtx ends first.
 func (f *feedTask) read(ctx, readCtx context.Context) error {
-	clock := f.members[0].chain.clock // the work of decoding cannot be divided
-	clock.Set(stopwatch.Reading)
+	watch := f.members[0].chain.stopwatch // the work of decoding cannot be divided
+	watch.Set(stopwatch.Reading)
 	rd, err := f.reader.Read(readCtx)
 	switch {
 	case err != nil && readCtx.Err() != nil:
@@ -202,9 +202,9 @@ func (f *feedTask) read(ctx, readCtx context.Context) error {
 	}
 	busy := slices.IndexFunc(rd.Members, hasChanges)
 	if busy >= 0 {
-		clock.EndRead(rd.Members[busy].Waited)
+		watch.EndRead(rd.Members[busy].Waited)
 	}
-	clock.Set(stopwatch.Idle)
+	watch.Set(stopwatch.Idle)
 	f.pending, f.reads = rd, f.reads[:0]
 	for i, m := range f.members {
 		f.reads = append(f.reads, *rd.Members[i])
@@ -283,8 +283,8 @@ func (f *feedTask) finishTransaction(ctx context.Context) error {
 	readCtx, cancel := context.WithTimeout(ctx, transactionWait)
 	defer cancel()
 	first := f.members[0]
-	first.hurried = true
-	defer func() { first.hurried = false }()
+	first.barrierWaits = true
+	defer func() { first.barrierWaits = false }()
 	before, limit := f.memory()
 	for used := before; f.partial && !f.cut && readCtx.Err() == nil && used-before < limit/8 && !first.exhausted() && !first.paused(); used, _ = f.memory() {
 		if err := f.step(ctx, readCtx); err != nil || f.pending != nil {

@@ -70,8 +70,8 @@ func (p *pause) held() <-chan struct{} {
 
 func (s *splitTask) paused() bool { return s.pause.held() != nil || s.throttle.held() != nil }
 
-// awaitSteps blocks while the splits are paused. It returns false if ctx ends first, or they are paused again.
-func (s *splitTask) awaitSteps(ctx context.Context) bool {
+// awaitUnpaused blocks while the splits are paused. It returns false if ctx ends first, or they are paused again.
+func (s *splitTask) awaitUnpaused(ctx context.Context) bool {
 	over := cmp.Or(s.pause.held(), s.throttle.held())
 	if over == nil {
 		return true
@@ -79,8 +79,8 @@ func (s *splitTask) awaitSteps(ctx context.Context) bool {
 	if s.pause.suspended.Load() { // as after a restart, it is idle only once it has found nothing for long enough
 		s.endIdleness()
 	}
-	s.chain.clock.Set(stopwatch.Blocked)
-	defer s.chain.clock.Set(stopwatch.Busy)
+	s.chain.stopwatch.Set(stopwatch.Blocked)
+	defer s.chain.stopwatch.Set(stopwatch.Busy)
 	defer s.skipPause(time.Now())
 	select {
 	case <-over:

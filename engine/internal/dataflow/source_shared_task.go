@@ -67,9 +67,9 @@ type sharedTask struct {
 
 // openSplit is a reader, and its split's version before it was opened.
 type openSplit struct {
-	reader  connectors.Reader
-	version uint64
-	event   *eventTime // nil while the reader is new
+	reader   connectors.Reader
+	version  uint64
+	assigner *timeAssigner // nil while the reader is new
 }
 
 // sharedSplit is what remains of a split while it is not open. There can be a hundred thousand.
@@ -157,7 +157,7 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	if t.ended.Load() {
 		return t.splitTask.step(ctx, readCtx)
 	}
-	if !t.detachedFromSource && (!t.awaitSteps(readCtx) || !t.awaitTables(readCtx) || !t.awaitRoom(readCtx, t.dirty.Load())) {
+	if !t.detachedFromSource && (!t.awaitUnpaused(readCtx) || !t.awaitTables(readCtx) || !t.awaitRoom(readCtx, t.dirty.Load())) {
 		return nil
 	}
 	if err := t.checkVersions(); err != nil {
@@ -166,7 +166,7 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	switch {
 	case t.current == nil && len(t.waiting) == 0:
 		t.asOf.at.Store(t.polled)
-		return t.rest(readCtx)
+		return t.awaitNextPoll(readCtx)
 	case t.current == nil:
 		return t.openNext(ctx)
 	case len(t.redriveQueue.waiting) > 0:
@@ -183,16 +183,16 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	}
 	t.turn += t.rows - before
 	if atEnd {
-		t.load(t.current)
+		t.markSplitLoaded(t.current)
 	}
 	if atEnd && len(t.waiting) == 0 {
 		t.asOf.at.Store(min(t.polled, t.asOf.readAt))
 	}
-	return t.giveWay(atEnd)
+	return t.endTurnIfDue(atEnd)
 }
 
-// giveWay ends the turn of the open split after a read, if that is due.
-func (t *sharedTask) giveWay(atEnd bool) error {
+// endTurnIfDue ends the turn of the open split after a read, if that is due.
+func (t *sharedTask) endTurnIfDue(atEnd bool) error {
 	var due bool
 	switch {
 	case atEnd:
@@ -201,7 +201,7 @@ func (t *sharedTask) giveWay(atEnd bool) error {
 		due = !t.ends() && len(t.waiting) > 0 && time.Since(t.openedAt) >= turnTime
 	case len(t.held) < maxHeld:
 		t.save()
-		t.held[t.current] = openSplit{t.reader, t.opened, t.event}
+		t.held[t.current] = openSplit{t.reader, t.opened, t.assigner}
 		t.enqueue(t.current)
 		t.reader, t.current = nil, nil
 	default:
@@ -240,7 +240,7 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 		next = slices.IndexFunc(t.waiting, func(s *sharedSplit) bool { return s.time.Watermark() == t.waitingAt })
 	}
 	s := t.waiting[next]
-	t.chain.clock.Set(stopwatch.Busy)
+	t.chain.stopwatch.Set(stopwatch.Busy)
 	o, err := t.open(ctx, s)
 	if err != nil {
 		return fmt.Errorf("source %s, split %s: open: %w", t.node.Name, s.id, connector.SourceError{Source: t.node.Name, Err: err})
@@ -250,8 +250,8 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 	t.measureWaiting()
 	t.current, t.turn = s, 0
 	t.opened, t.openedAt = o.version, time.Now()
-	t.use(ctx, t.source, s.split(), o.reader)
-	t.event = cmp.Or(o.event, t.event) // with its buffers
+	t.setReader(ctx, t.source, s.split(), o.reader)
+	t.assigner = cmp.Or(o.assigner, t.assigner) // with its buffers
 	t.position = append(t.position[:0], s.position...)
 	t.time.Open(s.time, time.Now())
 	t.time.publishAdvance()
@@ -338,8 +338,8 @@ func (t *sharedTask) measureWaiting() {
 	}
 }
 
-// load notes that a split has passed what it held when the execution began.
-func (t *sharedTask) load(s *sharedSplit) {
+// markSplitLoaded notes that a split has passed what it held when the execution began.
+func (t *sharedTask) markSplitLoaded(s *sharedSplit) {
 	if s.loaded {
 		return
 	}
@@ -446,7 +446,7 @@ func (t *sharedTask) endEpoch(req *barrierRequest) error {
 	t.dirty.Store(false)
 	t.requested.Store(false)
 	t.gate.prev, t.input = req.epoch, req.acks.nextInput
-	t.reportFront(req.acks)
+	t.reportWatermarkStatus(req.acks)
 	req.acks.shared(all, changed, t.redriveQueue.entered)
 	t.redriveQueue.entered = nil
 	return nil

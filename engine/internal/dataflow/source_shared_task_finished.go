@@ -50,7 +50,7 @@ func newFinishedSplits(splits int) finishedSplits {
 func (t *sharedTask) finish(s *sharedSplit) {
 	s.finished = true
 	s.time.End(s.finalWatermark)
-	t.load(s)
+	t.markSplitLoaded(s)
 	t.include(s, time.Now())
 }
 
@@ -92,8 +92,8 @@ func (t *sharedTask) publishFinished() {
 	}
 }
 
-// hasNews reports whether a split has data other than that with which it was finished.
-func (t *sharedTask) hasNews(s *sharedSplit) bool {
+// hasChanged reports whether a split has data other than that with which it was finished.
+func (t *sharedTask) hasChanged(s *sharedSplit) bool {
 	now := t.live.Version(s.id)
 	return now != 0 && now != s.version
 }
@@ -104,7 +104,7 @@ func (t *sharedTask) checkVersions() error {
 		t.checked = true
 		t.polled = time.Now().UnixMicro()
 		t.waiting = slices.DeleteFunc(t.waiting, func(s *sharedSplit) bool {
-			if t.detachedFromSource || s.version != 0 && t.entries[s] == nil && !t.hasNews(s) {
+			if t.detachedFromSource || s.version != 0 && t.entries[s] == nil && !t.hasChanged(s) {
 				t.finish(s)
 			}
 			return s.finished
@@ -135,7 +135,7 @@ func (t *sharedTask) pollAll(now time.Time) {
 	for i := range t.all {
 		switch s := &t.all[i]; {
 		case !s.finished:
-		case t.hasNews(s):
+		case t.hasChanged(s):
 			t.enqueue(s)
 			if !slices.Contains(t.recent, s) {
 				t.recent = append(t.recent, s)
@@ -154,7 +154,7 @@ func (t *sharedTask) pollRecent(now time.Time) error {
 	t.recentDue = now.Add(connectors.Linger)
 	waited := len(t.waiting)
 	t.recent = slices.DeleteFunc(t.recent, func(s *sharedSplit) bool {
-		if s.finished && t.hasNews(s) {
+		if s.finished && t.hasChanged(s) {
 			t.enqueue(s)
 		}
 		return s.finished && s.time.Quiet(now) > recentFor
@@ -165,8 +165,8 @@ func (t *sharedTask) pollRecent(now time.Time) error {
 	return t.remeasure()
 }
 
-// rest waits for the next poll while all splits are finished. The task of a bounded source ends instead.
-func (t *sharedTask) rest(ctx context.Context) error {
+// awaitNextPoll waits for the next poll while all splits are finished. The task of a bounded source ends instead.
+func (t *sharedTask) awaitNextPoll(ctx context.Context) error {
 	bounded := t.ends()
 	if bounded {
 		t.markLoaded()
@@ -181,7 +181,7 @@ func (t *sharedTask) rest(ctx context.Context) error {
 		pause = min(pause, connectors.Linger)
 	}
 	if !bounded {
-		t.chain.clock.Set(stopwatch.Idle)
+		t.chain.stopwatch.Set(stopwatch.Idle)
 		_ = wait.For(ctx, pause) // a barrier ends it
 	}
 	return nil

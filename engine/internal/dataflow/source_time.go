@@ -19,14 +19,14 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// eventTime assigns event times to the rows of one split. It rejects those too far in the future; see source_time_max_ahead.go.
-type eventTime struct {
-	node    *dsl.Node
-	col     int // the event time column, or -1 to use eval
-	eval    *expr.Eval
-	arrival *arrivalClock             // if the source takes the time of arrival
-	stamper *arrivals.Stamper         // nil unless those times are recorded
-	tags    connector.WatermarkReader // nil if the reader has none
+// timeAssigner assigns event times to the rows of one split. It rejects those too far in the future; see source_time_max_ahead.go.
+type timeAssigner struct {
+	node         *dsl.Node
+	col          int // the event time column, or -1 to use eval
+	eval         *expr.Eval
+	arrival      *arrivalClock             // if the source takes the time of arrival
+	stamper      *arrivals.Stamper         // nil unless those times are recorded
+	headerReader connector.WatermarkReader // nil if the reader has none
 	lookahead
 	headers []sinkwatermark.Batch // of the present read
 
@@ -40,8 +40,8 @@ type eventTime struct {
 	cols   []arrow.Array
 }
 
-func newEventTime(n *dsl.Node) *eventTime {
-	e := &eventTime{node: n, col: -1}
+func newTimeAssigner(n *dsl.Node) *timeAssigner {
+	e := &timeAssigner{node: n, col: -1}
 	if n.EventTime.Field != "" {
 		e.col = n.Schema.Index(n.EventTime.Field)
 	} else if !n.EventTime.Arrival {
@@ -55,22 +55,22 @@ func newEventTime(n *dsl.Node) *eventTime {
 
 // assign returns the rows with valid event times, with EventTime and Before set, and advances the
 // clock over them. Other rows go to the error port. A nil e returns b unchanged.
-func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, clock *eventtime.Split, fails *failureSink) (*columnar.Batch, error) {
+func (e *timeAssigner) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, split *eventtime.Split, fails *failureSink) (*columnar.Batch, error) {
 	if e == nil {
 		return b, nil
 	}
 	if e.node.RecordTimes {
-		return e.use(b, rd.Timestamps, clock), nil
+		return e.assignGiven(b, rd.Timestamps, split), nil
 	}
 	if byArrival(e.node) {
-		return e.useArrival(b, clock), nil
+		return e.assignArrival(b, split), nil
 	}
 	e.loadHeaders()
 	if e.eval != nil {
-		e.eval.Follow(clock.MaxEventTime()) // committed with the position, so a retry finds the same years
+		e.eval.Follow(split.MaxEventTime()) // committed with the position, so a retry finds the same years
 	}
 	var err error
-	e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })
+	e.times, e.timed, err = e.extractTimes(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })
 	if err != nil {
 		return nil, err
 	}
@@ -79,14 +79,14 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
 	e.fillColumn(&out)
 	if e.node.EventTime.MaxAhead == 0 && len(e.timed) == b.Rows {
-		clock.Observe(e.rows(&out, e.times, 0, b.Rows, clock))
+		split.Observe(e.rows(&out, e.times, 0, b.Rows, split))
 		return &out, nil
 	}
 	e.kept = e.kept[:0]
 	e.reached = slices.Grow(e.reached[:0], b.Rows)[:b.Rows]
 	e.beginBatch()
 	for n, i := range e.timed {
-		cause, err := e.checkMaxAhead(ctx, n, rd, clock)
+		cause, err := e.checkMaxAhead(ctx, n, rd, split)
 		if err != nil {
 			return nil, err
 		}
@@ -94,35 +94,35 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 			fails.row(e.node, b, i, cause)
 			continue
 		}
-		if e.reached[i], err = e.reach(ctx, n, rd, clock); err != nil {
+		if e.reached[i], err = e.reach(ctx, n, rd, split); err != nil {
 			return nil, err
 		}
-		clock.Observe(e.rows(&out, e.reached, int(i), int(i)+1, clock))
+		split.Observe(e.rows(&out, e.reached, int(i), int(i)+1, split))
 		e.kept = append(e.kept, i)
 	}
 	return out.Select(e.kept), nil
 }
 
 // loadHeaders takes the watermark headers of the reader's last read.
-func (e *eventTime) loadHeaders() {
-	if e.tags != nil {
-		e.headers = e.tags.WatermarkHeaders()
+func (e *timeAssigner) loadHeaders() {
+	if e.headerReader != nil {
+		e.headers = e.headerReader.WatermarkHeaders()
 	}
 }
 
 // rows returns the rows [from, to) of b for the clock. reached has how far each row of b takes the split.
-func (e *eventTime) rows(b *columnar.Batch, reached []int64, from, to int, clock *eventtime.Split) eventtime.Rows {
+func (e *timeAssigner) rows(b *columnar.Batch, reached []int64, from, to int, split *eventtime.Split) eventtime.Rows {
 	rows := eventtime.Rows{EventTime: b.EventTime[from:to], Reached: reached[from:to], Before: b.Before[from:to]}
-	if clock.HasHeaders(e.headers) {
+	if split.HasHeaders(e.headers) {
 		rows.Headers, rows.Offsets = e.headers, b.Pos.Offset[from:to]
 	}
 	return rows
 }
 
-// first returns the event time of a read's first row that has one, and a fresh clock that has observed only that row. If the
+// firstRowTime returns the event time of a read's firstRowTime row that has one, and a fresh clock that has observed only that row. If the
 // row violates max_ahead, the time is MinTime and that clock has no watermark. It reports no failure, and leaves clock as it is.
-func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *eventtime.Split) (t int64, fresh *eventtime.Split, err error) {
-	fresh = clock.Fresh()
+func (e *timeAssigner) firstRowTime(ctx context.Context, record *recordColumns, rd *connectors.Read, split *eventtime.Split) (t int64, fresh *eventtime.Split, err error) {
+	fresh = split.Fresh()
 	if e == nil || e.node.RecordTimes {
 		return columnar.MinTime, fresh, nil
 	}
@@ -136,14 +136,14 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 		return columnar.MinTime, fresh, err
 	}
 	e.beginBatch()
-	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
+	if cause, err := e.checkMaxAhead(ctx, 0, rd, split); cause != nil || err != nil {
 		return columnar.MinTime, fresh, err
 	}
 	return e.times[e.timed[0]], fresh, e.observeOne(ctx, 0, rd, fresh)
 }
 
-// use takes times, unless they are nil, as the event times of b.
-func (e *eventTime) use(b *columnar.Batch, times []int64, clock *eventtime.Split) *columnar.Batch {
+// assignGiven takes times, unless they are nil, as the event times of b.
+func (e *timeAssigner) assignGiven(b *columnar.Batch, times []int64, split *eventtime.Split) *columnar.Batch {
 	if times == nil {
 		return b
 	}
@@ -151,12 +151,12 @@ func (e *eventTime) use(b *columnar.Batch, times []int64, clock *eventtime.Split
 	out := *b
 	out.EventTime, out.Before = times, e.before
 	e.fillColumn(&out)
-	clock.Observe(eventtime.Rows{EventTime: times, Reached: times, Before: out.Before})
+	split.Observe(eventtime.Rows{EventTime: times, Reached: times, Before: out.Before})
 	return &out
 }
 
 // fillColumn copies the event times of b into the column that the source adds for them, if it has one.
-func (e *eventTime) fillColumn(b *columnar.Batch) {
+func (e *timeAssigner) fillColumn(b *columnar.Batch) {
 	if e.column == nil {
 		return
 	}
@@ -179,7 +179,7 @@ func (e *eventTime) fillColumn(b *columnar.Batch) {
 }
 
 // withoutColumn returns the columns of b that the source's expression was compiled for.
-func (e *eventTime) withoutColumn(b *columnar.Batch) *columnar.Batch {
+func (e *timeAssigner) withoutColumn(b *columnar.Batch) *columnar.Batch {
 	if e.column == nil {
 		return b
 	}
@@ -188,10 +188,10 @@ func (e *eventTime) withoutColumn(b *columnar.Batch) *columnar.Batch {
 	return &own
 }
 
-// read appends one event time per physical row to times, and the rows that have one to timed. It
+// extractTimes appends one event time per physical row to times, and the rows that have one to timed. It
 // calls failed for the others. A table delete without an event time uses its record's timestamp,
 // unless it has none or is part of a refresh. Then it uses the previous row's time.
-func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int32, failed func(row int32, cause error)) ([]int64, []int32, error) {
+func (e *timeAssigner) extractTimes(b *columnar.Batch, recorded, times []int64, timed []int32, failed func(row int32, cause error)) ([]int64, []int32, error) {
 	col := b.Cols[max(e.col, 0)]
 	var faults *expr.RowErrors
 	if e.col < 0 {
@@ -228,12 +228,12 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 }
 
 // isRefreshed reports whether a pipeline has written a row while it wrote its whole table again.
-func (e *eventTime) isRefreshed(b *columnar.Batch, row int32) bool {
-	if e.tags == nil || len(e.tags.WatermarkHeaders()) == 0 {
+func (e *timeAssigner) isRefreshed(b *columnar.Batch, row int32) bool {
+	if e.headerReader == nil || len(e.headerReader.WatermarkHeaders()) == 0 {
 		return false
 	}
 	offset := b.Pos.Offset[row]
-	batch := eventtime.FindHeader(e.tags.WatermarkHeaders(), offset)
+	batch := eventtime.FindHeader(e.headerReader.WatermarkHeaders(), offset)
 	return batch != nil && batch.First <= offset && batch.Order.Flags&sinkwatermark.Refresh != 0
 }
 

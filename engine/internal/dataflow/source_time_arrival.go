@@ -53,7 +53,7 @@ func (c *arrivalClock) now() int64 {
 }
 
 // firstArrival returns the time that the first row of b would get.
-func (e *eventTime) firstArrival(b *columnar.Batch) int64 {
+func (e *timeAssigner) firstArrival(b *columnar.Batch) int64 {
 	if e.stamper.Repeats() {
 		if t, recorded := e.stamper.Peek(b.Pos.Offset[0]); recorded {
 			return t
@@ -62,25 +62,25 @@ func (e *eventTime) firstArrival(b *columnar.Batch) int64 {
 	return e.arrival.now()
 }
 
-// useArrival gives the rows of b the present time, or the times that they had when they were first read.
-func (e *eventTime) useArrival(b *columnar.Batch, clock *eventtime.Split) *columnar.Batch {
-	now := max(e.arrival.now(), clock.Watermark())
+// assignArrival gives the rows of b the present time, or the times that they had when they were first read.
+func (e *timeAssigner) assignArrival(b *columnar.Batch, split *eventtime.Split) *columnar.Batch {
+	now := max(e.arrival.now(), split.Watermark())
 	if e.stamper != nil {
-		e.times = e.stamper.Stamp(e.times[:0], b.Pos.Offset[:b.Rows], clock.Watermark(), now)
-		return e.use(b, e.times, clock)
+		e.times = e.stamper.Stamp(e.times[:0], b.Pos.Offset[:b.Rows], split.Watermark(), now)
+		return e.assignGiven(b, e.times, split)
 	}
 	e.times = e.times[:0]
 	for range b.Rows {
 		e.times = append(e.times, now)
 	}
-	return e.use(b, e.times, clock)
+	return e.assignGiven(b, e.times, split)
 }
 
 // leaveJournal ends the repetition of recorded times once the split's position has passed them. A backfill never
 // leaves its journal, because its watermark must not follow the clock.
 func (s *splitTask) leaveJournal() {
-	if s.event != nil && s.event.stamper.Repeats() && !s.backfilling && len(s.position) == 8 {
-		s.time.FollowArrival(s.event.stamper.Reach(int64(binary.BigEndian.Uint64(s.position))))
+	if s.assigner != nil && s.assigner.stamper.Repeats() && !s.backfilling && len(s.position) == 8 {
+		s.time.FollowArrival(s.assigner.stamper.Reach(int64(binary.BigEndian.Uint64(s.position))))
 	}
 }
 
@@ -90,11 +90,11 @@ func (s *splitTask) followArrival() error {
 	if !byArrival(s.node) || s.time.IsTable() {
 		return nil
 	}
-	now := s.event.arrival.now()
-	if c := s.event.arrival; c != nil {
+	now := s.assigner.arrival.now()
+	if c := s.assigner.arrival; c != nil {
 		c.progress.NoteArrivalTime(s.node, time.UnixMicro(now))
 	}
-	if s.ended.Load() || s.paused() || s.event.stamper.Repeats() {
+	if s.ended.Load() || s.paused() || s.assigner.stamper.Repeats() {
 		return nil
 	}
 	s.time.FollowArrival(now - now%eventtime.IdleStep.Microseconds())

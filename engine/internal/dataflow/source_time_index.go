@@ -51,8 +51,8 @@ func (f *timeIndexBuilder) addRedriven(b *columnar.Batch, offset int64) {
 	}
 }
 
-// take returns what was found since the last call.
-func (f *timeIndexBuilder) take() *eventtime.IndexUpdate {
+// flush returns what was found since the last call.
+func (f *timeIndexBuilder) flush() *eventtime.IndexUpdate {
 	if f == nil {
 		return nil
 	}

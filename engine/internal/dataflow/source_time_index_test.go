@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-func TestRisesDoNotDependOnBatches(t *testing.T) {
+func TestTimeIndexDoesNotDependOnBatches(t *testing.T) {
 	const m = eventtime.Minute
 	times := []int64{-m - 1, -m, -1, 5, -3 * m, m - 1, 3 * m, m, 3*m + 7}
 	want := []eventtime.IndexEntry{
@@ -26,9 +26,9 @@ func TestRisesDoNotDependOnBatches(t *testing.T) {
 			}
 			newest = max(newest, slices.Max(part))
 			f.add(b, newest)
-			got = append(got, f.take().Rows...)
+			got = append(got, f.flush().Rows...)
 		}
-		if highest := f.take().Highest; !slices.Equal(got, want) || highest != 3*m+7 {
+		if highest := f.flush().Highest; !slices.Equal(got, want) || highest != 3*m+7 {
 			t.Errorf("in batches of %d: %v up to %d, want %v", size, got, highest, want)
 		}
 	}

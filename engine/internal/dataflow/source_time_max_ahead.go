@@ -27,8 +27,8 @@ type lookahead struct {
 	now       int64 // when the batch began
 }
 
-// lookThrough uses the reader's own lookahead, if it has one.
-func (e *eventTime) lookThrough(r connectors.Reader) {
+// useReaderLookahead uses the reader's own lookahead, if it has one.
+func (e *timeAssigner) useReaderLookahead(r connectors.Reader) {
 	if ahead, ok := r.(connectors.LookaheadReader); ok && e.node.Table == nil { // a table's rows are in no order of time
 		e.open, e.ofLog = ahead.Lookahead, true
 	}
@@ -41,18 +41,18 @@ func (l *lookahead) beginBatch() {
 }
 
 // checkMaxAhead returns a cause if the row timed[n] violates max_ahead.
-func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *eventtime.Split) (cause, err error) {
-	return clock.CheckAhead(e.row(n, rd, clock), e.now, func(patience time.Duration) ([]int64, error) { return e.rowsAfter(ctx, n, rd, patience) })
+func (e *timeAssigner) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, split *eventtime.Split) (cause, err error) {
+	return split.CheckAhead(e.row(n, rd, split), e.now, func(patience time.Duration) ([]int64, error) { return e.rowsAfter(ctx, n, rd, patience) })
 }
 
 // reach returns how far the row timed[n] takes its split.
-func (e *eventTime) reach(ctx context.Context, n int, rd *connectors.Read, clock *eventtime.Split) (int64, error) {
-	return clock.Reach(e.row(n, rd, clock), e.now, func(patience time.Duration) ([]int64, error) { return e.rowsAfter(ctx, n, rd, patience) })
+func (e *timeAssigner) reach(ctx context.Context, n int, rd *connectors.Read, split *eventtime.Split) (int64, error) {
+	return split.Reach(e.row(n, rd, split), e.now, func(patience time.Duration) ([]int64, error) { return e.rowsAfter(ctx, n, rd, patience) })
 }
 
 // row describes the row timed[n].
-func (e *eventTime) row(n int, rd *connectors.Read, clock *eventtime.Split) eventtime.Row {
-	r := eventtime.Row{EventTime: e.times[e.timed[n]], InStream: e.ofLog, HasHeaders: clock.HasHeaders(e.headers)}
+func (e *timeAssigner) row(n int, rd *connectors.Read, split *eventtime.Split) eventtime.Row {
+	r := eventtime.Row{EventTime: e.times[e.timed[n]], InStream: e.ofLog, HasHeaders: split.HasHeaders(e.headers)}
 	if rd.Timestamps != nil {
 		r.Timestamp, r.HasTimestamp = rd.Timestamps[e.timed[n]], true
 	}
@@ -60,7 +60,7 @@ func (e *eventTime) row(n int, rd *connectors.Read, clock *eventtime.Split) even
 }
 
 // rowsAfter returns the event times that follow timed[n]: misdated.Following or more, or all that there are.
-func (e *eventTime) rowsAfter(ctx context.Context, n int, rd *connectors.Read, patience time.Duration) ([]int64, error) {
+func (e *timeAssigner) rowsAfter(ctx context.Context, n int, rd *connectors.Read, patience time.Duration) ([]int64, error) {
 	if len(e.following) == 0 {
 		for _, i := range e.timed {
 			e.following = append(e.following, e.times[i])
@@ -80,7 +80,7 @@ func (e *eventTime) rowsAfter(ctx context.Context, n int, rd *connectors.Read, p
 }
 
 // readAhead adds the rows after a read to following. If there are too few, it waits for more until a time.
-func (e *eventTime) readAhead(ctx context.Context, after *connectors.Read, until time.Time) error {
+func (e *timeAssigner) readAhead(ctx context.Context, after *connectors.Read, until time.Time) error {
 	if e.ofLog && after.AtEnd && time.Now().After(until) {
 		return nil // a live topic must not pay for a fetch
 	}

@@ -34,21 +34,21 @@ func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader
 		if n.RecordTimes {
 			return NextRow{rd.Timestamps[0], rd.Timestamps[0]}, nil
 		}
-		e := newEventTime(n)
-		e.lookThrough(r)
+		e := newTimeAssigner(n)
+		e.useReaderLookahead(r)
 		headers := upstreamHeaders(p, n, r)
 		if headers != nil {
 			e.headers = headers.WatermarkHeaders()
 		}
-		clock := eventtime.NewSplit(timeSettings(p, n), eventtime.Start{Watermark: columnar.MinTime, FollowsUpstream: headers != nil}, time.Now())
-		clock.AssumeOtherProducers()
-		if next, found, err := e.firstAccepted(ctx, rd, near, clock); found || err != nil {
+		split := eventtime.NewSplit(timeSettings(p, n), eventtime.Start{Watermark: columnar.MinTime, FollowsUpstream: headers != nil}, time.Now())
+		split.AssumeOtherProducers()
+		if next, found, err := e.firstAccepted(ctx, rd, near, split); found || err != nil {
 			return next, err
 		}
 	}
 }
 
-func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, clock *eventtime.Split) (next NextRow, found bool, err error) {
+func (e *timeAssigner) firstAccepted(ctx context.Context, rd *connectors.Read, near int64, split *eventtime.Split) (next NextRow, found bool, err error) {
 	if e.eval != nil {
 		e.eval.Follow(near)
 	}
@@ -57,18 +57,18 @@ func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near
 	}
 	e.beginBatch()
 	for i, row := range e.timed {
-		if cause, err := e.checkMaxAhead(ctx, i, rd, clock); cause == nil {
+		if cause, err := e.checkMaxAhead(ctx, i, rd, split); cause == nil {
 			if err == nil {
-				err = e.observeOne(ctx, i, rd, clock)
+				err = e.observeOne(ctx, i, rd, split)
 			}
-			return NextRow{clock.ReachedBy(e.times[row]), clock.Watermark()}, true, err
+			return NextRow{split.ReachedBy(e.times[row]), split.Watermark()}, true, err
 		}
 	}
 	return next, false, nil
 }
 
 // observeOne passes only the row timed[n] to a clock that has no watermark.
-func (e *eventTime) observeOne(ctx context.Context, n int, rd *connectors.Read, fresh *eventtime.Split) error {
+func (e *timeAssigner) observeOne(ctx context.Context, n int, rd *connectors.Read, fresh *eventtime.Split) error {
 	reached, err := e.reach(ctx, n, rd, fresh)
 	if err != nil {
 		return err
@@ -83,11 +83,11 @@ func (e *eventTime) observeOne(ctx context.Context, n int, rd *connectors.Read, 
 }
 
 // peek is read for rows that are not delivered now, so it reports no row's failure.
-func (e *eventTime) peek(record *recordColumns, rd *connectors.Read, times []int64, timed []int32) ([]int64, []int32, error) {
+func (e *timeAssigner) peek(record *recordColumns, rd *connectors.Read, times []int64, timed []int32) ([]int64, []int32, error) {
 	ignore := func(int32, error) {}
 	b, err := record.complete(rd, ignore)
 	if err != nil {
 		return times, timed, err
 	}
-	return e.read(b, rd.Timestamps, times, timed, ignore)
+	return e.extractTimes(b, rd.Timestamps, times, timed, ignore)
 }

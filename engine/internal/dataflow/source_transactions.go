@@ -34,8 +34,8 @@ func (s *splitTask) finishTransaction(ctx context.Context) error {
 	}
 	readCtx, cancel := context.WithTimeout(ctx, transactionWait)
 	defer cancel()
-	s.hurried = true
-	defer func() { s.hurried = false }()
+	s.barrierWaits = true
+	defer func() { s.barrierWaits = false }()
 	for within() && !s.ended.Load() && readCtx.Err() == nil && !s.exhausted() && !s.paused() {
 		if err := s.step(ctx, readCtx); err != nil || s.pending != nil {
 			return err
@@ -53,8 +53,8 @@ func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (b
 	if err := s.beginTruncation(rd); err != nil {
 		return false, err
 	}
-	s.chain.clock.Set(stopwatch.Blocked)
-	defer s.chain.clock.Set(stopwatch.Busy)
+	s.chain.stopwatch.Set(stopwatch.Blocked)
+	defer s.chain.stopwatch.Set(stopwatch.Busy)
 	select {
 	case <-s.truncation.Done():
 	case <-ctx.Done():

@@ -9,10 +9,10 @@ import (
 )
 
 // RewindCheck gets a topic and the tag of a batch that follows a rewind. It is safe for concurrent use.
-type RewindCheck func(ctx context.Context, topic string, tag sinkwatermark.HeaderValue) error
+type RewindCheck func(ctx context.Context, topic string, header sinkwatermark.HeaderValue) error
 
-// writerChecks stops a split before it delivers a batch that would make results wrong, as the writer's tag shows.
-type writerChecks struct {
+// upstreamChecks stops a split before it delivers a batch that would make results wrong, as the writer's tag shows.
+type upstreamChecks struct {
 	env    *Env
 	split  *splitTask
 	reader connector.WatermarkReader
@@ -21,12 +21,12 @@ type writerChecks struct {
 	warned  bool           // that the table lacks versions
 }
 
-func newWriterChecks(env *Env, s *splitTask) *writerChecks {
-	reader, tagged := s.reader.(connector.WatermarkReader)
-	if !tagged || env.CheckRewind == nil {
+func newUpstreamChecks(env *Env, s *splitTask) *upstreamChecks {
+	reader, hasHeaders := s.reader.(connector.WatermarkReader)
+	if !hasHeaders || env.CheckRewind == nil {
 		return nil
 	}
-	c := &writerChecks{env: env, split: s, reader: reader}
+	c := &upstreamChecks{env: env, split: s, reader: reader}
 	if !env.Plan.IsTableSource(s.node) {
 		c.checked = map[int64]bool{}
 	}
@@ -34,7 +34,7 @@ func newWriterChecks(env *Env, s *splitTask) *writerChecks {
 }
 
 // check looks at the batches of the last read. It accepts a nil receiver.
-func (c *writerChecks) check(ctx context.Context) error {
+func (c *upstreamChecks) check(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
@@ -49,23 +49,23 @@ func (c *writerChecks) check(ctx context.Context) error {
 	return nil
 }
 
-func (c *writerChecks) checkRewind(ctx context.Context, tag sinkwatermark.HeaderValue) error {
-	if tag.Rewind == 0 || c.checked == nil || c.checked[tag.Rewind] {
+func (c *upstreamChecks) checkRewind(ctx context.Context, header sinkwatermark.HeaderValue) error {
+	if header.Rewind == 0 || c.checked == nil || c.checked[header.Rewind] {
 		return nil
 	}
-	err := c.env.CheckRewind(ctx, c.env.Plan.SourceTopic(c.split.node), tag)
-	c.checked[tag.Rewind] = err == nil
+	err := c.env.CheckRewind(ctx, c.env.Plan.SourceTopic(c.split.node), header)
+	c.checked[header.Rewind] = err == nil
 	return err
 }
 
 // checkVersions refuses a table that lacks versions if the join has asked for exact results. A snapshot needs only the last versions.
-func (c *writerChecks) checkVersions(tag sinkwatermark.HeaderValue) error {
+func (c *upstreamChecks) checkVersions(header sinkwatermark.HeaderValue) error {
 	s := c.split
-	if tag.Order.Flags&sinkwatermark.SkippedVersions == 0 || c.warned || !s.time.IsTable() || !s.time.Heeds(&tag) || s.time.InSnapshot() {
+	if header.Order.Flags&sinkwatermark.SkippedVersions == 0 || c.warned || !s.time.IsTable() || !s.time.Heeds(&header) || s.time.InSnapshot() {
 		return nil
 	}
 	text := fmt.Sprintf("pipeline %s has written only the last of several versions of a key, so rows can be joined with an older one; "+
-		"give its sources on_silence: wait, and let only topic sinks read that table, with no filter between", tag.Pipeline)
+		"give its sources on_silence: wait, and let only topic sinks read that table, with no filter between", header.Pipeline)
 	if s.node.EventTime.Waits && !c.env.AcceptGap {
 		return fmt.Errorf("%s. Then run this pipeline once with --accept-gap, which passes what is written already. "+
 			"To accept such joins for good, replace on_silence: wait by idle in this source", text)

@@ -49,10 +49,10 @@ type task struct {
 	ended       []int // senders of table changes that have ended; see checkEndedTables
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
-	old         oldRows
+	oldRows     oldRows
 	tolerate    func() // unless nil, it is called instead of failing; see checkRetractions
 	load        loadProgress
-	own         *ownTable
+	ownTable    *ownTable
 	byWindow    *byWindow
 	migration   operator.Migration // at the last barrier
 	reads       taskReads
@@ -74,10 +74,10 @@ type task struct {
 
 	reported *Epoch // the epoch whose changes are written but not yet final
 
-	hasOutput *outputFlag
-	isolation *isolation
-	log       Writer
-	current   func() *barrierRequest // the coordinator's open barrier
+	hasOutput   *outputFlag
+	isolation   *isolation
+	changelog   Writer
+	openBarrier func() *barrierRequest // the coordinator's open barrier
 }
 
 // run takes messages until ctx ends.
@@ -91,7 +91,7 @@ func (t *task) run(ctx context.Context) error {
 		return err
 	}
 	for {
-		sender, m, aligned, err := t.take()
+		sender, m, aligned, err := t.nextMessage()
 		if err == nil {
 			err = t.handle(sender, m)
 		}
@@ -179,7 +179,7 @@ func (t *task) call(f func() error) error {
 
 // process gives the operator the rows b of a message.
 func (t *task) process(m exchange.Message, b *columnar.Batch) error {
-	t.clock.noteArrival()
+	t.clock.setArrivalTime()
 	if t.isolation.rowByRow.Load() {
 		return t.processRowByRow(m, b)
 	}
@@ -243,15 +243,15 @@ func (t *task) flushOperator() error {
 
 // endEpoch reports to the epoch's barrier and waits for the outcome.
 func (t *task) endEpoch(ctx context.Context) error {
-	req := t.current()
+	req := t.openBarrier()
 	if err := t.report(req); err != nil {
 		return err
 	}
-	t.chain.clock.Set(stopwatch.Blocked)
+	t.chain.stopwatch.Set(stopwatch.Blocked)
 	if err := req.epoch.wait(ctx); err != nil {
 		return err
 	}
-	t.chain.clock.Set(stopwatch.Busy)
+	t.chain.stopwatch.Set(stopwatch.Busy)
 	return t.startEpoch(req.epoch)
 }
 
@@ -308,10 +308,10 @@ func (t *task) report(req *barrierRequest) error {
 	if err := t.findDue(); err != nil {
 		return err
 	}
-	t.old.report(t.chain.lose)
+	t.oldRows.report(t.chain.reportLoss)
 	t.passAsOf(req.epoch.input)
 	t.chain.owesRows = t.node.Table != nil && t.steps.flushing
-	t.chain.loaded = t.load.loadedIn(req.epoch) && t.own.loaded() && !t.steps.unfinished && !t.clock.behind
+	t.chain.loaded = t.load.loadedIn(req.epoch) && t.ownTable.loaded() && !t.steps.unfinished && !t.clock.behind
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}
@@ -320,7 +320,7 @@ func (t *task) report(req *barrierRequest) error {
 	if t.temporary {
 		report.changed = t.state.Changed()
 	} else if !req.epoch.EndFlush {
-		report.changed, err = t.log.AppendChanges(t.state)
+		report.changed, err = t.changelog.AppendChanges(t.state)
 	}
 	if errors.Is(err, statestore.ErrDisk) {
 		return fmt.Errorf("operator %s: %w", t.node.Name, err)
@@ -328,7 +328,7 @@ func (t *task) report(req *barrierRequest) error {
 	if err != nil {
 		return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
 	}
-	report.sweeping, report.waiting = t.noteMigration() || t.state.Sweeping() || t.byWindow.sweeping(), t.awaitsEpochs()
+	report.sweeping, report.waiting = t.updateMigration() || t.state.Sweeping() || t.byWindow.sweeping(), t.awaitsEpochs()
 	t.reported = req.epoch
 	req.acks.task(report)
 	return nil

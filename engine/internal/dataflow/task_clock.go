@@ -77,8 +77,8 @@ func (b *Builder) openClock(t *task) error {
 	return nil
 }
 
-// noteArrival tells the operator the time of the rows that it is about to get.
-func (c *taskClock) noteArrival() {
+// setArrivalTime tells the operator the time of the rows that it is about to get.
+func (c *taskClock) setArrivalTime() {
 	if c.callbacks == nil {
 		return
 	}
@@ -96,7 +96,7 @@ func (ex *Execution) readClock(e *Epoch) {
 	if !slices.ContainsFunc(ex.build.env.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.ReadsClock }) {
 		return
 	}
-	e.now, e.clockStands = ex.build.arrival.now(), e.EndFlush || ex.comesToRest()
+	e.now, e.clockStands = ex.build.arrival.now(), e.EndFlush || ex.readingHalted()
 	if !e.EndFlush {
 		e.input = ex.measureInput()
 	}
@@ -105,8 +105,8 @@ func (ex *Execution) readClock(e *Epoch) {
 	}
 }
 
-// comesToRest reports whether the pipeline stops, pauses, drains, or waits for a sink.
-func (ex *Execution) comesToRest() bool {
+// readingHalted reports whether the pipeline stops, pauses, drains, or waits for a sink.
+func (ex *Execution) readingHalted() bool {
 	b := ex.build
 	throttled := b.throttle.held() != nil && !b.env.Plan.Graph.Bounded() // whose last epoch must have the present time
 	return throttled || ex.readsNoMore.Load() || b.pause.suspended.Load()
@@ -204,7 +204,7 @@ func (ex *Execution) UntilClockChange() time.Duration {
 			due = min(due, t.clock.due.Load())
 		}
 	}
-	if due == columnar.MaxTime || ex.comesToRest() {
+	if due == columnar.MaxTime || ex.readingHalted() {
 		return math.MaxInt64
 	}
 	return max(0, time.UnixMicro(due).Sub(time.UnixMicro(ex.build.arrival.now())))

@@ -117,7 +117,7 @@ func (ex *Execution) measureInput() *inputTimes {
 		w := u.sources[f.Head]
 		if asOf > w.asOf {
 			w = sourceWait{asOf: asOf}
-		} else if !ex.comesToRest() {
+		} else if !ex.readingHalted() {
 			w.waited += now.Sub(u.looked)
 		}
 		u.sources[f.Head] = w
@@ -205,8 +205,8 @@ func (t *task) passAsOf(in *inputTimes) {
 	case t.clock.bounded: // a lookup may wait for the end-of-input flush, in which the clock stands
 	case t.load.awaiting:
 		asOf = 0
-	case t.own != nil:
-		asOf = min(asOf, t.own.due.asOf)
+	case t.ownTable != nil:
+		asOf = min(asOf, t.ownTable.due.asOf)
 	}
 	in.send(t.clock.fragment, asOf)
 }
@@ -240,7 +240,7 @@ func (in *inputTimes) hear(hops []plan.Hop, tallies []exchange.Tally) {
 // clockWaits returns, by source, the filters by the clock that wait for its unread input at the open barrier.
 func (ex *Execution) clockWaits() (waits map[string]monitor.ClockWait) {
 	req := ex.open.Load()
-	if req == nil || req.epoch.input == nil || ex.comesToRest() {
+	if req == nil || req.epoch.input == nil || ex.readingHalted() {
 		return nil
 	}
 	in := req.epoch.input

@@ -94,7 +94,7 @@ func (ex *Execution) KeepWaiting(n *dsl.Node) {
 // they are. It returns early if ctx ends.
 func (s *splitTask) awaitTables(ctx context.Context) bool {
 	for len(s.awaits) > 0 {
-		s.chain.clock.Set(stopwatch.Idle)
+		s.chain.stopwatch.Set(stopwatch.Idle)
 		if !s.drained.Swap(true) { // the epoch must not wait for its rows
 			s.wakeup.Notify()
 		}

@@ -68,7 +68,7 @@ func (b *Builder) ownTableEpochs(n *dsl.Node) int {
 
 // joinDueRows joins, at a barrier, the rows whose changes have reached the table.
 func (t *task) joinDueRows(e *Epoch) error {
-	o := t.own
+	o := t.ownTable
 	if o == nil {
 		return nil
 	}
@@ -128,9 +128,9 @@ func (o *ownTable) loaded() bool { return o == nil || o.due.loaded }
 
 // awaitsEpochs reports whether the task has rows that further epochs will join, even without input.
 func (t *task) awaitsEpochs() bool {
-	if t.own == nil || t.load.awaiting {
+	if t.ownTable == nil || t.load.awaiting {
 		return false
 	}
-	_, waiting := t.own.holder.HeldRows()
+	_, waiting := t.ownTable.holder.HeldRows()
 	return waiting
 }

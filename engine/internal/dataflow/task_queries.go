@@ -23,10 +23,10 @@ const (
 
 // taskReads is what a task needs to answer reads.
 type taskReads struct {
-	queue    *query.Queue // nil if it answers none
-	tookRows bool         // in the open epoch; an operator can keep their effect outside state until it ends
-	began    time.Time    // of the open epoch
-	resting  time.Time    // until then it answers nothing
+	queue        *query.Queue // nil if it answers none
+	tookRows     bool         // in the open epoch; an operator can keep their effect outside state until it ends
+	began        time.Time    // of the open epoch
+	backoffUntil time.Time    // until then it answers nothing
 }
 
 // Readers gives each task a queue of reads, and returns them. Call it before Run.
@@ -44,8 +44,8 @@ func (ex *Execution) Readers() map[*dsl.Node]query.Stage {
 	return stages
 }
 
-// take waits for the next message of a sender, and answers reads meanwhile if it can.
-func (t *task) take() (sender int, m exchange.Message, aligned bool, err error) {
+// nextMessage waits for the next message of a sender, and answers reads meanwhile if it can.
+func (t *task) nextMessage() (sender int, m exchange.Message, aligned bool, err error) {
 	r := &t.reads
 	committed := r.queue != nil && !r.tookRows && !t.state.Changed()
 	if committed {
@@ -53,9 +53,9 @@ func (t *task) take() (sender int, m exchange.Message, aligned bool, err error) 
 		defer r.queue.SetIdle(false)
 	}
 	for {
-		t.chain.clock.Set(stopwatch.Idle)
+		t.chain.stopwatch.Set(stopwatch.Idle)
 		sender, m, aligned, err = t.inbox.Take()
-		t.chain.clock.Set(stopwatch.Busy)
+		t.chain.stopwatch.Set(stopwatch.Busy)
 		if m.Kind != exchange.InterruptKind {
 			r.tookRows = r.tookRows || m.Kind == exchange.RowsKind
 			return sender, m, aligned, err
@@ -78,14 +78,14 @@ func (t *task) answerAfterCommit() {
 
 func (t *task) answerReads(budget time.Duration) {
 	r, start := &t.reads, time.Now()
-	if start.Before(r.resting) {
+	if start.Before(r.backoffUntil) {
 		return
 	}
 	if r.queue.Answer(t.op, budget) {
 		t.inbox.Interrupt()
 	}
 	if over := time.Since(start) - budget; over > slowRead {
-		r.resting = time.Now().Add(over)
+		r.backoffUntil = time.Now().Add(over)
 		time.AfterFunc(over, t.inbox.Interrupt)
 	}
 }

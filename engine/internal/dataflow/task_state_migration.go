@@ -5,9 +5,9 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// noteMigration records how far the operator's migration is at a barrier, and reports whether that needs another
+// updateMigration records how far the operator's migration is at a barrier, and reports whether that needs another
 // epoch. Its end does too: a shard's report shows the epoch before, and must be complete before a rest.
-func (t *task) noteMigration() (continues bool) {
+func (t *task) updateMigration() (continues bool) {
 	op, ok := t.op.(operator.Migrator)
 	if !ok {
 		return false

@@ -97,8 +97,8 @@ func (t *task) nextCall() timeCall {
 		return timeCall{tablesCall, min(t.tables.min, t.tablesLimit)}
 	case t.load.awaiting && t.load.ready:
 		return timeCall{kind: loadedCall}
-	case t.own.rowsDue():
-		return timeCall{heldRowsCall, t.own.due.end}
+	case t.ownTable.rowsDue():
+		return timeCall{heldRowsCall, t.ownTable.due.end}
 	case !t.load.awaiting && w == columnar.MaxTime && t.highest > t.steps.watermark:
 		return timeCall{watermarkCall, t.highest}
 	case !t.load.awaiting && w > t.steps.watermark:
@@ -108,7 +108,7 @@ func (t *task) nextCall() timeCall {
 }
 
 // dueWatermark returns the watermark that the operator can be given.
-func (t *task) dueWatermark() int64 { return min(t.min.min, t.limit, t.own.watermark()) }
+func (t *task) dueWatermark() int64 { return min(t.min.min, t.limit, t.ownTable.watermark()) }
 
 func (t *task) makeCall(c timeCall) (err error) {
 	t.announceWatermark()
@@ -124,8 +124,8 @@ func (t *task) makeCall(c timeCall) (err error) {
 		err = t.try(c, func() error { return t.load.loader.TableLoaded(t.out) })
 		t.load.awaiting = false
 	case heldRowsCall:
-		err = t.try(c, func() error { return t.own.holder.JoinHeld(c.at, t.out) })
-		t.own.joined = c.at
+		err = t.try(c, func() error { return t.ownTable.holder.JoinHeld(c.at, t.out) })
+		t.ownTable.joined = c.at
 	default:
 		err = t.advance(c.at)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// strayRetraction is the verdict on an operator whose state does not match its tables.
-const strayRetraction = "a table has retracted a row that it never had, so its results are wrong"
+// unmatchedRetraction is the verdict on an operator whose state does not match its tables.
+const unmatchedRetraction = "a table has retracted a row that it never had, so its results are wrong"
 
 // checkRetractions stops a run in which a table retracts a row that its reader never had. That reader's state was
 // computed from other rows, or an expression before it is not deterministic. It is called after FlushEpoch.
@@ -21,7 +21,7 @@ func (t *task) checkRetractions() error {
 		t.tolerate()
 		return nil
 	}
-	return &connectors.BrokenError{Node: t.node.Name, Verdict: connectors.Verdict{Reason: strayRetraction, Broken: true}}
+	return &connectors.BrokenError{Node: t.node.Name, Verdict: connectors.Verdict{Reason: unmatchedRetraction, Broken: true}}
 }
 
 // tolerating returns a function that warns once, if an operator is to continue after such a retraction, and otherwise nil.
@@ -29,5 +29,5 @@ func (b *Builder) tolerating(n *dsl.Node) func() {
 	if b.env.Inexact == nil || !b.env.Inexact(n) {
 		return nil
 	}
-	return sync.OnceFunc(func() { b.env.Progress.Context(n).Log().Warn("operator " + n.Name + ": " + strayRetraction) })
+	return sync.OnceFunc(func() { b.env.Progress.Context(n).Log().Warn("operator " + n.Name + ": " + unmatchedRetraction) })
 }

@@ -94,7 +94,7 @@ func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) err
 	if st.Progress() == nil || st.IsTable() || st.Watermark() != columnar.MinTime || st.WaitsForUpstream() || !hasRows(rd) {
 		return nil
 	}
-	first, fresh, err := s.event.first(ctx, s.record, rd, st.Split)
+	first, fresh, err := s.assigner.firstRowTime(ctx, s.record, rd, st.Split)
 	if err != nil {
 		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 	}

@@ -61,8 +61,8 @@ func (b *Builder) shareOrder(t *splitTask) {
 	}
 }
 
-// noteOrder follows the clock's look at a read, and precedes the push of its rows. newestFast is the newest row of a fast clock before that read.
-func (s *splitTask) noteOrder(newestFast int64) {
+// publishDisorder follows the clock's look at a read, and precedes the push of its rows. newestFast is the newest row of a fast clock before that read.
+func (s *splitTask) publishDisorder(newestFast int64) {
 	s.time.disorder.Store(s.time.Disorder())
 	follows := s.time.IsShuffled()
 	if !follows && !s.time.HasFastRows() {

@@ -28,7 +28,7 @@ func (b *Builder) setFloors() {
 		}
 		if n.Op.Expires {
 			for _, t := range st.tasks {
-				t.old = oldRows{until: at, file: b.env.Plan.Graph.Path}
+				t.oldRows = oldRows{until: at, file: b.env.Plan.Graph.Path}
 			}
 		}
 		for _, changes := range plan.DatedBy(n) { // an earlier release has recorded only the windows behind them

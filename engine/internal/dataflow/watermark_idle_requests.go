@@ -129,7 +129,7 @@ func (t *task) awaitsRequest() bool { return t.waiting != nil && t.waiting.reque
 
 // SearchDue reports whether a clock may have passed a result, which only a barrier finds out.
 func (ex *Execution) SearchDue() bool {
-	return !ex.comesToRest() && slices.ContainsFunc(ex.tasks, func(t *task) bool {
+	return !ex.readingHalted() && slices.ContainsFunc(ex.tasks, func(t *task) bool {
 		w := t.waiting
 		return w != nil && w.next != columnar.MaxTime && w.readClock() >= max(w.next, w.searched+1)
 	})

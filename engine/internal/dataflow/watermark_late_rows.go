@@ -31,22 +31,22 @@ type lateRows struct {
 	total *atomic.Int64 // of the shard
 	file  string        // the pipeline's
 
-	pauses *pauses
-	split  *splitTask // nil unless the chain is that of a split which can be idle
+	idleLateness *idleLateness
+	split        *splitTask // nil unless the chain is that of a split which can be idle
 
 	batch   []lateRow // of the head's batch that is passing through the chain
 	dropped []string  // the operators whose late rows no sink reads
 	port    string    // the side output that has the first of those rows
 
-	rows, late int64      // since the chain was built
-	lost, kept int64      // since the last barrier
-	leader     mover      // the row with the split's highest event time
-	current    mover      // that of the latest late row
-	worst      mover      // since the last barrier
-	final      finalRows  // likewise
-	paused     pausedRows // likewise
-	oldest     int64      // likewise, the earliest event time
-	rewound    string     // likewise, a pipeline that has written rows behind its earlier watermark
+	rows, late int64        // since the chain was built
+	lost, kept int64        // since the last barrier
+	leader     watermarkRow // the row with the split's highest event time
+	current    watermarkRow // that of the latest late row
+	worst      watermarkRow // since the last barrier
+	final      finalRows    // likewise
+	afterIdle  idleLateRows // likewise
+	oldest     int64        // likewise, the earliest event time
+	rewound    string       // likewise, a pipeline that has written rows behind its earlier watermark
 }
 
 type lateRow struct {
@@ -55,8 +55,8 @@ type lateRow struct {
 	dropped             bool
 }
 
-// mover is a row that has moved the watermark.
-type mover struct {
+// watermarkRow is a row that has moved the watermark.
+type watermarkRow struct {
 	time   int64
 	split  string // "" if this chain has not seen it
 	offset int64
@@ -105,7 +105,7 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 		} else {
 			l.kept++
 		}
-		if !l.addIfPaused(row) {
+		if !l.addIfAfterIdle(row) {
 			l.blame(row, b)
 		}
 	}
@@ -131,18 +131,18 @@ func (l *lateRows) blame(row lateRow, b *columnar.Batch) {
 	}
 }
 
-// follow notes the split's highest event time after a batch.
-func (l *lateRows) follow(highest int64, b *columnar.Batch) { l.leader = l.find(highest, b) }
+// trackLeader notes the split's highest event time after a batch.
+func (l *lateRows) trackLeader(highest int64, b *columnar.Batch) { l.leader = l.find(highest, b) }
 
 // find returns the row that has raised the highest event time to t, in b or before.
-func (l *lateRows) find(t int64, b *columnar.Batch) mover {
+func (l *lateRows) find(t int64, b *columnar.Batch) watermarkRow {
 	if l.leader.time == t && l.leader.split != "" {
 		return l.leader
 	}
 	if i := slices.Index(b.EventTime, t); i >= 0 && b.Pos != nil {
-		return mover{time: t, split: b.Pos.Split, offset: b.Pos.Offset[i]}
+		return watermarkRow{time: t, split: b.Pos.Split, offset: b.Pos.Offset[i]}
 	}
-	return mover{time: t}
+	return watermarkRow{time: t}
 }
 
 // report adds the late rows since the last barrier to the open epoch.
@@ -152,9 +152,9 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 	}
 	l.lost = 0
 	l.kept = 0
-	l.worst = mover{}
+	l.worst = watermarkRow{}
 	l.final = finalRows{}
-	l.paused = pausedRows{}
+	l.afterIdle = idleLateRows{}
 	l.rewound = ""
 }
 
@@ -170,8 +170,8 @@ func (l *lateRows) loss() monitor.Lost {
 		lost.Blamed = l.late
 		lost.Text = "pipeline " + l.rewound + ", which writes the topic, has gone back in event time. If it was rewound, " +
 			"these rows repeat earlier ones, and others may have counted twice; to mend that, repeat its rewind with --downstream"
-	case l.paused.rows > 0 && l.paused.rows >= l.worst.late:
-		lost.Text, lost.Blamed = l.pauses.explain(l.paused, l.file)
+	case l.afterIdle.rows > 0 && l.afterIdle.rows >= l.worst.late:
+		lost.Text, lost.Blamed = l.idleLateness.explain(l.afterIdle, l.file)
 		lost.Paused = true
 	case l.final.rows > 0 && (l.lost == 0 || l.worst.late < blameRows || l.final.rows >= l.worst.late):
 		lost.Text, lost.Blamed = l.final.explain(l.file), l.final.rows

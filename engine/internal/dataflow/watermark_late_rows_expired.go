@@ -19,12 +19,12 @@ type oldRows struct {
 
 // checkOldRows counts those of a batch.
 func (t *task) checkOldRows(b *columnar.Batch) {
-	if t.min.min >= t.old.until || b.EventTime == nil {
+	if t.min.min >= t.oldRows.until || b.EventTime == nil {
 		return
 	}
 	for i := range b.Selected() {
-		if b.EventTime[i] < t.old.until && (b.Before == nil || b.Before[i] < t.old.until) {
-			t.old.add(t.node, b, []int32{i})
+		if b.EventTime[i] < t.oldRows.until && (b.Before == nil || b.Before[i] < t.oldRows.until) {
+			t.oldRows.add(t.node, b, []int32{i})
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// pauses tells the rows that are late after a pause of the input from those that are out of order. All chains of an
+// idleLateness tells the rows that are late after a pause of the input from those that are out of order. All chains of an
 // execution share it, so that one rewind counts the rows of all.
-type pauses struct {
+type idleLateness struct {
 	splits []*splitTask // that can be idle
 
 	mu     sync.Mutex
@@ -23,7 +23,7 @@ type pauses struct {
 }
 
 // watch adds a split.
-func (p *pauses) watch(t *splitTask) {
+func (p *idleLateness) watch(t *splitTask) {
 	if !t.time.CanIdle() {
 		return
 	}
@@ -31,8 +31,8 @@ func (p *pauses) watch(t *splitTask) {
 	t.chain.late.split = t
 }
 
-// pausedRows sums up such rows of one chain.
-type pausedRows struct {
+// idleLateRows sums up such rows of one chain.
+type idleLateRows struct {
 	rows int64
 	// These are of the oldest:
 	row    lateRow
@@ -40,9 +40,9 @@ type pausedRows struct {
 	split  string // in words; "" if unknown
 }
 
-// addIfPaused reports whether an idle split has made a row late. Behind a keyed operator, any split may have.
-func (l *lateRows) addIfPaused(row lateRow) bool {
-	splits := l.pauses.splits
+// addIfAfterIdle reports whether an idle split has made a row late. Behind a keyed operator, any split may have.
+func (l *lateRows) addIfAfterIdle(row lateRow) bool {
+	splits := l.idleLateness.splits
 	if l.head.Kind == dsl.Source {
 		splits = []*splitTask{l.split}
 	}
@@ -56,7 +56,7 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 	if i < 0 {
 		return false
 	}
-	p := &l.paused
+	p := &l.afterIdle
 	p.rows++
 	if p.rows == 1 || row.time < p.row.time {
 		p.row, p.source = row, splits[i].node
@@ -71,7 +71,7 @@ func (l *lateRows) addIfPaused(row lateRow) bool {
 }
 
 // explain returns the cause and the remedies, and the number of such rows in the execution. file is the pipeline's, or "".
-func (p *pauses) explain(late pausedRows, file string) (text string, rows int64) {
+func (p *idleLateness) explain(late idleLateRows, file string) (text string, rows int64) {
 	began := columnar.MinTime // splits that have yet to resume have no earlier rows
 	for _, s := range p.splits {
 		if a := s.time.advance.Load(); a != nil && a.From < a.To && s.node == late.source {

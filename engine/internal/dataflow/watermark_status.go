@@ -16,8 +16,8 @@ import (
 // behindAfter is how old a split's unread input must be to count as a backlog.
 const behindAfter = 2 * time.Second
 
-// reportFront adds the task's splits to the fronts of a barrier.
-func (s *splitTask) reportFront(acks *Acks) {
+// reportWatermarkStatus adds the task's splits to the fronts of a barrier.
+func (s *splitTask) reportWatermarkStatus(acks *Acks) {
 	status, matters := s.time.SourceStatus()
 	if t := s.node.EventTime; t == nil || t.Arrival || !matters || s.released || s.ended.Load() {
 		return
@@ -59,8 +59,8 @@ func (t *sharedTask) addSplits(status *eventtime.SourceStatus) {
 
 // WatermarkStatus returns those of a complete barrier, with the watermarks that results need.
 func (ex *Execution) WatermarkStatus(acks *Acks) monitor.WatermarkStatus {
-	fronts := acks.WatermarkStatus
-	fronts.Clocks = ex.clockWaits()
+	status := acks.WatermarkStatus
+	status.Clocks = ex.clockWaits()
 	for _, f := range ex.build.env.Plan.Stages {
 		due, waits := acks.Due[f.Head]
 		if !waits || due == columnar.MinTime { // it cannot tell
@@ -71,8 +71,8 @@ func (ex *Execution) WatermarkStatus(acks *Acks) monitor.WatermarkStatus {
 		delays := maps.Clone(w.tables)
 		maps.Copy(delays, w.delays)
 		for _, source := range slices.Sorted(maps.Keys(delays)) {
-			fronts.Needs = append(fronts.Needs, monitor.Need{Operator: f.Head.Name, Source: source, Watermark: eventtime.Add(due, delays[source])})
+			status.Needs = append(status.Needs, monitor.Need{Operator: f.Head.Name, Source: source, Watermark: eventtime.Add(due, delays[source])})
 		}
 	}
-	return fronts
+	return status
 }
