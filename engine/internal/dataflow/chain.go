@@ -22,27 +22,27 @@ import (
 // retained, so buffers can be reused. A stateless node with merged inputs (`from: [a, b]`) has
 // one instance in each chain that feeds it.
 type chain struct {
-	head           *dsl.Node
+	head           *dsl.Node // the source or keyed operator at which the chain begins
 	ports          map[plan.Port]*port
 	nodes          []*opNode // stateless operators in topological order
 	exchanges      []*exchange.Sender
 	derived        []*derivedChanges
 	commits        *commitClock // nil unless it feeds a join by commit
-	loaded         bool         // see task_lookup_loading.go
+	loaded         bool         // its barriers report that it is loaded; see task_lookup_loading.go
 	fails          *failureSink // where row errors go
 	late           lateRows
-	reportLoss     func(monitor.Lost)
+	reportLoss     func(monitor.Lost) // adds dropped or late rows to the open epoch's report
 	spans          *spans.Task
-	stopwatch      *stopwatch.Task
-	watermarkGauge *monitor.Gauge
-	hasCode        bool // one of its nodes runs code of the program
+	stopwatch      *stopwatch.Task // measures whether the goroutine is busy, idle or blocked
+	watermarkGauge *monitor.Gauge  // the last watermark that has passed through the chain
+	hasCode        bool            // one of its nodes runs Go code of the user's program
 
-	versions    operator.VersionEmitter // its head, if that is a table which leaves out versions
+	versions    operator.VersionEmitter // the head's operator, if it emits only the last of several versions of a key
 	forwarding  forwarding
 	disorder    *disorder
-	shuffled    bool         // its split has had rows that must not move a watermark; see watermark_disorder.go
-	lastBarrier atomic.Int64 // its watermark then
-	owesRows    bool         // at this barrier, its table has changes left for later epochs
+	shuffled    bool         // its split has had rows whose times must not move a reader's watermark; see watermark_disorder.go
+	lastBarrier atomic.Int64 // the chain's watermark at its last barrier without owesRows
+	owesRows    bool         // at this barrier, the head's table has changes left for later epochs
 }
 
 // consumer receives the batches of one port. It must not retain them.
@@ -53,10 +53,10 @@ type consumer interface {
 // port counts a node's rows and fans them out to its consumers.
 type port struct {
 	outs    []consumer
-	readers []*dsl.Node // the node of each
+	readers []*dsl.Node // the node of each consumer in outs
 	stats   *monitor.Port
-	results *monitor.Sampler // of a keyed operator's main port; otherwise nil
-	late    *lateRows        // of a port of the chain's head; otherwise nil
+	results *monitor.Sampler // samples the rows of a keyed operator's main port; otherwise nil
+	late    *lateRows        // set if the port belongs to the chain's head; otherwise nil
 }
 
 func (p *port) Push(b *columnar.Batch) error {
@@ -137,7 +137,7 @@ type nodeOutput struct {
 	fails *failureSink
 
 	latest  *int64   // if not nil, tracks the highest emitted event time plus one
-	sparing *sparing // nil unless the node has spared windows
+	sparing *sparing // nil unless the node has windows that it must not emit
 }
 
 // Emit implements operators.Output.
@@ -162,9 +162,8 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	return downstream(p.Push(o.conform(b, o.node.Op.Ports[name])))
 }
 
-// conform repairs the output of an operator written for an earlier release. It may have copied
-// the batch and then moved the rows without the metadata that it does not know, or left its
-// input's schema in place.
+// conform repairs a batch from an operator that was written for an earlier release. Such an operator may have copied the batch
+// and moved its rows, but not the metadata that it does not know. It may also have left its input's schema in place.
 func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *columnar.Batch {
 	traces := !o.node.Op.KeepsTraces && (b.Traces != nil || b.Schema != declared)
 	origins := b.Pos != nil && b.Pos.From != nil && (len(b.Pos.From) != b.Rows || len(b.Pos.Offset) != b.Rows)
@@ -185,7 +184,8 @@ func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *colu
 	return &c
 }
 
-// RowError implements operators.Output. It skips retractions: their insert already failed. See also emptyRows.
+// RowError implements operators.Output. It skips a retraction, whose insert has failed already, and the row for an empty table
+// (see emptyRows).
 func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 	if b.Back != nil && b.Back[row] {
 		return
@@ -230,7 +230,7 @@ func (c *chain) watermark(t int64) error {
 	return c.commits.setWatermark(t)
 }
 
-// complete notifies the operators that read a source's rows or changes that a reading has ended.
+// complete tells the operators that store a source's table that one full reading of the table has ended.
 func (c *chain) complete(source *dsl.Node, reading int64, keepsMissing bool) error {
 	for _, s := range c.exchanges {
 		if storesTable(s.Node, source) {
@@ -259,8 +259,8 @@ func storesTable(n, source *dsl.Node) bool {
 	return n.ReadsChanges(source) || slices.Contains(slices.Concat(n.Inputs...), dsl.Edge{From: source})
 }
 
-// reportLosses adds the rows that the chain has dropped to the open epoch. A split reads ahead while the last
-// epoch commits, so it cannot report them as they come.
+// reportLosses adds the rows that the chain has dropped to the open epoch. A split reads ahead while the last epoch commits, so
+// rows that were reported immediately could count for the wrong epoch.
 func (c *chain) reportLosses() {
 	c.late.report(c.reportLoss)
 	for _, l := range c.fails.dropped {

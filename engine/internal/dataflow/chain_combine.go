@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// combine makes a chain's sender combine its rows, if the operator can. A combiner's failure is that of the
-// operator, so the next attempt sends single rows, and their receiver finds the one that is to blame.
+// combine makes a chain's sender pre-aggregate its rows, if the receiving operator supports that. A combiner's failure counts
+// as a failure of the operator. So the next attempt sends single rows, and the receiver finds the row that is to blame.
 func (b *Builder) combine(s *exchange.Sender, hop plan.Hop, g *gate) {
 	n := hop.To
 	if c := n.Op.Combine; b.link == nil && !c.WithinWorker() || b.link != nil && !c.BetweenWorkers() {
@@ -22,6 +22,7 @@ func (b *Builder) combine(s *exchange.Sender, hop plan.Hop, g *gate) {
 	s.CombineWith(b.combiners[hop], g.pass)
 }
 
+// processPartials gives the operator a batch of partial results from a combiner.
 func (t *task) processPartials(b *columnar.Batch) error {
 	return t.call(func() error {
 		op, ok := t.op.(operators.PartialProcessor)

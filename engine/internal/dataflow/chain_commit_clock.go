@@ -9,18 +9,20 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// commitClock is a source's chain's side of the joins by commit; see operators.Plan.ByCommit.
+// commitClock is the sending side of joins that match a row with a table as of the row's database transaction; see
+// operators.Plan.ByCommit. It belongs to a source's chain. A row's stamp is the time of its transaction, and the clock is how
+// far the changefeed has come in those times.
 //
-//  1. A table sends them the clock in place of its watermark, which may follow other sources.
-//  2. A stream withholds its watermark from them while any of its rows waits for the clock.
+//  1. A table sends the joins the clock in place of its watermark, which may follow other sources.
+//  2. A stream withholds its watermark from the joins while any of its rows waits for the clock.
 type commitClock struct {
 	senders []*exchange.Sender
 	stamps  exchange.Stamps
-	table   bool
+	table   bool // the chain is the joins' table, not their stream
 	moves   bool // an operator before a join moves rows, so their indexes do not lead to their stamps
-	fixed   bool // a script sets the stamps
+	fixed   bool // a trial's Script sets the stamps
 
-	now       int64
+	now       int64 // the clock
 	newest    int64 // no row that waits has a later stamp; unknown at first, since the state may hold some
 	watermark int64 // of the chain
 	rows      []int32
@@ -86,7 +88,7 @@ func (k *commitClock) advance(to int64, partial bool) error {
 	return k.send()
 }
 
-// setWatermark takes the chain's watermark. It accepts a nil receiver.
+// setWatermark records the chain's watermark, and sends it if rule 2 allows. It accepts a nil receiver.
 func (k *commitClock) setWatermark(watermark int64) error {
 	if k == nil {
 		return nil

@@ -34,7 +34,8 @@ func callFailure(n *dsl.Node, err error) error {
 	return nil
 }
 
-// connect gives an operator that calls a service its context, which Close ends.
+// connect gives an operator that calls a service the context for its calls. That context ends with Builder.Close, or when a run
+// that was asked to stop has waited long enough.
 func (b *Builder) connect(n *dsl.Node, op operators.Operator) {
 	caller, ok := op.(operators.Caller)
 	if !ok {
@@ -56,10 +57,11 @@ func (b *Builder) connect(n *dsl.Node, op operators.Operator) {
 	caller.Connect(b.calls, operators.CallEnv{Dir: b.env.Connector(n).Dir, EpochBegan: b.env.EpochBegan})
 }
 
-// queuedRowBytes is a small row's size in an inbox.
+// queuedRowBytes is the size assumed for a small row in an inbox.
 const queuedRowBytes = 64
 
-// inboxLimit returns the budget of all inboxes. It is small if their rows lead to calls, since a barrier waits for them.
+// inboxLimit returns the memory budget of all inboxes, at most limit. The budget is small if queued rows lead to calls of a
+// service, since a barrier waits for all those calls.
 func (b *Builder) inboxLimit(limit int64) int64 {
 	for _, f := range b.env.Plan.Stages {
 		if rows := b.env.Plan.RowsInFlight(f.Head); rows > 0 {

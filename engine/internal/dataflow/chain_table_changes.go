@@ -14,10 +14,9 @@ import (
 // derivedChanges feeds an input of a join with a source table's changes, after stateless
 // operators have run on them.
 //
-// A change that they filter out, route elsewhere or fail on still replaces the key's previous
-// row, so it must reach the join as a delete. The operators leave rows in place (see
-// operators.Plan.InPlace), which shows the missing ones. They are merged back in order, because
-// the last row of a snapshot wins.
+// A change that those operators filter out, route elsewhere or fail on still replaces the key's previous row, so it must reach
+// the join as a delete. The operators leave rows in place (see operators.Plan.InPlace), which shows which rows are missing. The
+// deletes are merged back in order, because the last row of a snapshot wins.
 type derivedChanges struct {
 	to      consumer
 	schema  *columnar.Schema
@@ -25,7 +24,7 @@ type derivedChanges struct {
 	nulls   []*columnar.Constant
 
 	read    *columnar.Batch // the source's batch that is passing through the chain
-	pending []int32         // its rows that were not sent yet
+	pending []int32         // the rows of read that were not sent yet
 	rows    []int32         // backs pending
 	back    []bool
 	cols    []arrow.Array
@@ -41,7 +40,7 @@ func newDerivedChanges(n *dsl.Node, input int, to consumer) *derivedChanges {
 	return d
 }
 
-// begin announces a batch of the source.
+// begin prepares for a batch of the source. Each row counts as a delete until Push sees it.
 func (d *derivedChanges) begin(read *columnar.Batch) {
 	d.rows = slices.AppendSeq(d.rows[:0], read.Selected())
 	d.read, d.pending = read, d.rows
@@ -89,8 +88,8 @@ func (d *derivedChanges) send(cols []arrow.Array, n int) error {
 	return d.to.Push(b)
 }
 
-// copiedCells appends the cells of the columns that copy those of cells. from holds the original of
-// each column, or -1.
+// copiedCells translates cells from the source's columns to the columns that copy them, and appends the result to into. from
+// holds the source's column for each derived column, or -1.
 func copiedCells(into, cells columnar.Cells, from []int) columnar.Cells {
 	for len(cells) > 0 {
 		row := cells.Of(cells[0].Row)
@@ -104,9 +103,8 @@ func copiedCells(into, cells columnar.Cells, from []int) columnar.Cells {
 	return into
 }
 
-// changeVerb is the input of a stateless operator that runs on changes. It fails the updates that
-// leave out a value which the operator reads (see columnar.Batch.Unchanged): only the join has the
-// row that they replace.
+// changeVerb is the input of a stateless operator that runs on a table's changes. It fails each update that leaves out a value
+// which the operator reads (see columnar.Batch.Unchanged), since only the join has the previous row with that value.
 type changeVerb struct {
 	to    consumer
 	out   *nodeOutput
@@ -114,7 +112,7 @@ type changeVerb struct {
 	sel   []int32
 }
 
-// newChangeVerb returns to itself unless n runs on the changes of source.
+// newChangeVerb wraps the consumer `to` if n runs on the changes of source, and otherwise returns it unwrapped.
 func newChangeVerb(n *opNode, source *dsl.Node, to consumer) consumer {
 	if source.Kind != dsl.Source || n.node.Table == nil {
 		return to

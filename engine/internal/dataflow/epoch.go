@@ -24,17 +24,17 @@ type Epoch struct {
 	Number  uint64
 	decided chan struct{} // closed once the epoch has committed
 
-	// EndFlush is set if it closes windows that are open at the end of bounded input. Its changes of state
-	// do not reach the changelog.
+	// EndFlush is set if the epoch closes windows that are open at the end of bounded input. Its changes of state do not reach
+	// the changelog.
 	EndFlush bool
-	// Last is set, before the announcement, if it ends an end-of-input flush. Its changes of state are rolled back,
-	// unless the state is temporary.
+	// Last is set, before Announce, if the epoch ends an end-of-input flush. Its changes of state are rolled back, unless the
+	// state is temporary.
 	Last bool
 	Scan Scan
 
-	heard exchange.Flags // what any shard has said in the epoch before; set before the tasks get the barrier
+	heard exchange.Flags // the flags that any shard has sent in the epoch before; set before the tasks get the barrier
 
-	// See taskClock.
+	// The epoch's processing time, and whether operators keep their last time instead; see taskClock.
 	now         int64
 	clockStands bool
 	input       *inputTimes // nil: all input counts as read
@@ -65,7 +65,7 @@ func (e *Epoch) wait(ctx context.Context) error {
 // committed reports whether the epoch has committed.
 func (e *Epoch) committed() bool { return wait.Ready(e.decided) }
 
-// SplitReport is a split's answer to a barrier. The epoch includes all rows before position.
+// SplitReport is a split's answer to a barrier. The epoch includes all rows before Position.
 type SplitReport struct {
 	Node      *dsl.Node
 	Split     connectors.Split
@@ -73,18 +73,18 @@ type SplitReport struct {
 	Watermark int64
 	Rows      int64                  // rows read in this epoch
 	ReadUpTo  time.Time              // see lag.Progress.Time
-	Marks     map[string][]byte      // those that changed in this epoch; nil is a delete
+	Marks     map[string][]byte      // the marks that have changed in this epoch; a nil value is a delete
 	Finished  uint64                 // the connector.LiveSource.Version at which it was read to its end, or 0
 	Index     *eventtime.IndexUpdate // nil unless the split has an event-time index
 	Arrivals  *arrivals.Span         // nil unless the split records its times of arrival
 
-	Holds      bool // it is a stream that holds windows open
-	Loaded     bool // it has passed all that it held when the execution began
+	Holds      bool // the split is a stream that holds windows open
+	Loaded     bool // it has delivered all rows that it held when the execution began
 	Ended      bool // the split was read to its end
 	Released   bool // downstream tasks no longer wait for its watermark
-	Superseded bool // see succession
+	Superseded bool // a newer file has taken over from this file; see succession
 
-	Writer string // the pipeline that writes its topic and holds its watermark back, or ""
+	Writer string // the upstream pipeline that holds its watermark back, or ""
 	Hold   sinkwatermark.Hold
 
 	KeepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
@@ -96,43 +96,45 @@ type taskReport struct {
 	changed    bool  // it changed state
 	closed     int64 // event time up to which MaxTime closed windows, or MinTime
 	reached    Reached
-	unfinished bool
-	sweeping   bool
-	waiting    bool
-	scanned    ScanProgress // its own, if it takes part in the epoch's Scan
+	unfinished bool         // it has steps left; see task_steps.go
+	sweeping   bool         // see Acks.Sweeping
+	waiting    bool         // see Acks.Waiting
+	scanned    ScanProgress // the task's progress, if it takes part in the epoch's Scan
 }
 
 // Acks collects the reports of one epoch's barrier.
 type Acks struct {
 	mu         sync.Mutex
-	missing    int // guarded by mu
+	missing    int // the splits and tasks that have yet to report; guarded by mu
 	Splits     []SplitReport
 	Entered    []*redrive.Entry    // the records of redriven dead letters
-	Changed    bool                // a task changed state, or a closed split
-	Sweeping   bool                // a task has tombstones or a migration left for later epochs
+	Changed    bool                // a task has changed state, or a split of a sharedTask has changed
+	Sweeping   bool                // a task has tombstones, final windows or a migration left for later epochs
 	Waiting    bool                // a lookup has rows for later epochs; see task_lookup_own_table.go
-	Closed     map[*dsl.Node]int64 // by operator
+	Closed     map[*dsl.Node]int64 // by operator, the event time up to which the end of input has closed windows
 	Reached    map[*dsl.Node]Reached
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
 	EndFlush   bool               // as in the Epoch
 	Scanned    ScanProgress
-	// Due holds the operators with a result that may wait for the watermark, and the least that it needs.
+	// Due holds the operators with a result that may wait for the watermark, each with the least watermark that such a result
+	// needs.
 	Due map[*dsl.Node]int64
-	// SinkWatermarks is nil unless tasks have run. ReleasesReaders is set if a reader may wait for their commit.
+	// SinkWatermarks holds the watermark to commit for each topic; it is nil unless tasks have run. ReleasesReaders is set if
+	// a downstream pipeline may be waiting for that commit.
 	SinkWatermarks  map[sinkwatermark.Target]int64
 	ReleasesReaders bool
-	// Clocks holds those of silent sources, by their names. It is nil unless tasks have run.
+	// Clocks holds the silence clocks, as returned by eventtime.Sources.Clocks. It is nil unless tasks have run.
 	Clocks   map[string]eventtime.Clock
-	complete chan struct{}
+	complete chan struct{} // closed once missing is 0
 
 	splits         int               // how many tasks of splits have yet to report
 	allSplits      map[*dsl.Node]int // by source, the index in Splits of plan.AllSplits
-	splitsComplete chan struct{}     // closed once they have
+	splitsComplete chan struct{}     // closed once splits is 0
 
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
 
-	WatermarkStatus monitor.WatermarkStatus // without its Needs
+	WatermarkStatus monitor.WatermarkStatus // without its Needs, which Execution.WatermarkStatus adds
 
 	input     *epochInput
 	nextInput *epochInput // counts what a split reads after it has reported
@@ -154,7 +156,7 @@ func (r *Acks) split(s SplitReport, entered []*redrive.Entry) {
 	r.splitArrived()
 }
 
-// shared takes the answer of a sharedTask. The tasks of a source add up to one report of plan.AllSplits.
+// shared records the answer of a sharedTask. The tasks of a source add up to one report, for the split plan.AllSplits.
 func (r *Acks) shared(all SplitReport, changed []SplitReport, entered []*redrive.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,7 +175,7 @@ func (r *Acks) shared(all SplitReport, changed []SplitReport, entered []*redrive
 		r.Splits = append(r.Splits, all)
 	}
 	r.Splits, r.Entered = append(r.Splits, changed...), append(r.Entered, entered...)
-	r.Changed = r.Changed || len(changed) > 0 // they are reported only once
+	r.Changed = r.Changed || len(changed) > 0 // a changed split is reported only once, so this epoch must commit
 	r.splitArrived()
 }
 

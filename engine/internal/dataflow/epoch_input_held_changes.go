@@ -8,18 +8,19 @@ import (
 // heldRowBytes is about what an operator needs to hold a change, besides its values.
 const heldRowBytes = 192
 
-// heldChanges estimates what an epoch's input costs the operators that read tables. They get all of the epoch's
-// changes at its barrier, when nothing can be evicted, and consolidate them in memory outside the budget.
+// heldChanges estimates the memory that an epoch's input costs the operators that read tables. Those operators get all of the
+// epoch's changes at its barrier, when nothing can be evicted, and consolidate them in memory outside the budget.
 //
-// At first it assumes that every row reaches each of their inputs. That would keep epochs needlessly short behind
-// a filter or an aggregate, so the estimate then approaches what has really arrived. The zero value has no limit.
+// At first the estimate assumes that every row reaches each input of those operators. That would keep epochs needlessly short
+// behind a filter or an aggregate, so the estimate then approaches what has really arrived, at most halving in each epoch. The
+// zero value has no limit.
 type heldChanges struct {
-	limit  int64 // bytes
-	nodes  []*monitor.Node
-	inputs float64 // of these nodes
-	perRow float64 // changes held for each row that is read
+	limit  int64           // bytes: an eighth of the buffer memory, but at least 2 MiB
+	nodes  []*monitor.Node // the operators that read tables
+	inputs float64         // how many inputs those operators have in all
+	perRow float64         // changes held for each row that is read
 
-	arrived  int64 // the nodes' rows at the last barrier's beginning
+	arrived  int64 // the rows that the operators had received when the last barrier began
 	flushing int64 // the rows that were read for that barrier
 }
 
@@ -39,7 +40,7 @@ func (h *heldChanges) exceeded(bytes, rows int64) bool {
 	return h.perRow*float64(bytes+heldRowBytes*rows) > float64(h.limit)
 }
 
-// after returns the estimate for the next epoch, when the barrier of one with that many rows begins.
+// after returns the estimate for the next epoch. It is called when the barrier of an epoch begins, with that epoch's rows.
 func (h *heldChanges) after(rows int64) heldChanges {
 	next := *h
 	next.arrived, next.flushing = 0, rows

@@ -10,16 +10,17 @@ import (
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 )
 
-// epochInput limits the bytes that an epoch reads to what all operators can hold a copy of.
+// epochInput counts what the splits read in one epoch, and limits it so that every keyed operator can hold a copy. All splits
+// share it.
 //
-// The growth of state ends an epoch too late for that: tables hand their changes on only at the barrier, and on a
-// busy machine the splits read many batches before the coordinator runs. So the splits stop by themselves.
+// Ending the epoch when state has grown would be too late: tables pass their changes on only at the barrier, and on a busy
+// machine the splits read many batches before the coordinator runs. So the splits stop by themselves.
 type epochInput struct {
-	limit      int64
-	timely     allowance // see pace
+	limit      int64     // bytes
+	timely     allowance // the limit that keeps the epoch short; see pace
 	held       heldChanges
-	read, rows atomic.Int64
-	began      atomic.Pointer[time.Time] // when it got its first row, if its rows are paced
+	read, rows atomic.Int64              // the bytes and the rows read so far
+	began      atomic.Pointer[time.Time] // when the epoch got its first row, if its rows are paced
 }
 
 // newEpochInput divides a quarter of the memory at which the state store fails an epoch among the operators.
@@ -51,8 +52,8 @@ func (e *epochInput) full() bool {
 // InputFull reports whether the splits have read all that the epoch has room for, and wait for its barrier.
 func (ex *Execution) InputFull() bool { return ex.build.input.full() }
 
-// awaitRoom reports whether the split may read, and otherwise waits until ctx ends. Every split may read once
-// in an epoch, so that none starves, and may finish a transaction.
+// awaitRoom reports whether the split may read. If the epoch is full, it blocks until ctx ends, as it does at a barrier. Every
+// split may read once in an epoch, so that no split starves, and may finish a transaction.
 func (s *splitTask) awaitRoom(ctx context.Context, hasRead bool) bool {
 	if !s.input.full() || !hasRead || s.barrierWaits {
 		return true

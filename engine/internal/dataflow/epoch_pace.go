@@ -10,34 +10,34 @@ import (
 )
 
 const (
-	// assumedBytesPerSecond sizes the first epochs.
+	// assumedBytesPerSecond sizes the first epochs, before any was measured: 16 MiB a second.
 	assumedBytesPerSecond = 16 << 20
-	// leastPacedBytes is the input below which an epoch's time says nothing about its rows.
+	// leastPacedBytes is the input below which an epoch's time says nothing about its rows: 16 KiB.
 	leastPacedBytes = 16 << 10
 
-	// firstRows is the input of the first epochs of a program's code, and rowGrowth the most by which one epoch raises it.
-	// Cheap code then has full batches after three steps.
+	// With Go code of a user's program, the first epochs read 16 rows (firstRows), and each epoch can raise the limit
+	// sixteenfold (rowGrowth). Cheap code then has full batches after three steps.
 	firstRows, rowGrowth = 16, 16
-	// leastOverrunRows is the input below which repeating an epoch in parts gains nothing.
+	// leastOverrunRows is the input below which repeating an epoch in parts gains nothing: 256 rows.
 	leastOverrunRows = firstRows * rowGrowth
 )
 
-// pace limits an epoch's input to what the tasks can work off in its time.
+// pace limits an epoch's input to what the tasks can process in the epoch's target time. The coordinator owns it.
 //
-// A timer cannot do that. When it fires, the splits have filled the inboxes, and the operators behind a table have not
-// even begun: they get their rows at the barrier. The zero value has no limit.
+// A timer cannot do that. When it fires, the splits have filled the inboxes, and the operators behind a table have not even
+// begun: they get their rows at the barrier. The zero pace has no limit.
 //
 // The built-in operators cost about what their bytes do. A program's code can take any time for a row, so its
 // input is counted in rows, begins small, and also sizes the batches.
 type pace struct {
-	target time.Duration
-	bytes  float64
+	target time.Duration // Env.PacedTo; 0 for no limit on bytes
+	bytes  float64       // the bytes that an epoch may read
 
 	codeTarget  time.Duration // 0 without a program's code
-	rows, least float64
-	recent      []epochCost // the last epochs with input, as many as a row takes to pass all operators
-	suspect     int64       // the rows of an Overrun that have yet to be read again
-	suspectPart float64     // how many of those an epoch may read
+	rows, least float64       // the rows that an epoch may read, and the lower bound for that limit
+	recent      []epochCost   // the last epochs with input, as many as a row takes to pass all operators
+	suspect     int64         // the rows of an Overrun that have yet to be read again
+	suspectPart float64       // how many of the suspect rows an epoch may read
 }
 
 // epochCost is an epoch's input, and the time from its first row to the end of its barrier.
@@ -53,11 +53,11 @@ func newPace(env Env) pace {
 	p := pace{codeTarget: env.CodePacedTo, least: float64(runtime.GOMAXPROCS(0)), recent: make([]epochCost, 1), suspect: env.Overrun}
 	if env.Peers == nil { // among shards, an epoch's time says little about this shard's bytes
 		p.target, p.bytes = env.PacedTo, max(assumedBytesPerSecond*env.PacedTo.Seconds(), leastPacedBytes)
-	} else { // each hop takes an epoch, and this shard waits for another's in the next
+	} else { // each hop takes an epoch, and another shard's slow epoch delays this shard's next
 		p.recent = make([]epochCost, len(env.Plan.Stages)+2)
 	}
 	for _, n := range env.Plan.Graph.Nodes {
-		if n.Op != nil { // fewer rows would take no less time
+		if n.Op != nil { // calls run concurrently, so fewer rows would take no less time
 			p.least = max(p.least, float64(n.Op.Calls))
 		}
 	}
@@ -77,8 +77,8 @@ func (p *pace) limit() allowance {
 	return a
 }
 
-// observe learns from an epoch that has read that many bytes under that limit. One that was on time with less
-// has waited for its input.
+// observe adjusts the limit on bytes after an epoch that has read that many bytes under that limit. The limit at most doubles.
+// An epoch that stayed within its limit, and overran its time by at most a quarter, shows nothing: it has waited for its input.
 func (p *pace) observe(read, limit int64, took time.Duration) {
 	late := took > p.target+p.target/4
 	if read < leastPacedBytes || read <= limit && !late {
@@ -88,8 +88,8 @@ func (p *pace) observe(read, limit int64, took time.Duration) {
 	p.bytes = max(float64(read)*growth, leastPacedBytes)
 }
 
-// observeRows learns from an epoch with input. Any of the recent epochs may have caused the longest time among them.
-// So the limit rises by the smallest input, and falls by the largest.
+// observeRows adjusts the limit on rows after an epoch with input. Any of the recent epochs may have caused the longest time
+// among them. So a rise is based on the smallest input, and a fall on the largest.
 func (p *pace) observeRows(e epochCost) {
 	copy(p.recent, p.recent[1:])
 	p.recent[len(p.recent)-1] = e
@@ -107,7 +107,7 @@ func (p *pace) observeRows(e epochCost) {
 	p.rows = max(p.rows, p.least)
 }
 
-// Pace sizes later epochs by the time that one took until its barrier had passed.
+// Pace sizes later epochs by the time that an epoch took until its barrier had passed.
 func (ex *Execution) Pace(acks *Acks, took time.Duration) {
 	p, input := &ex.build.pace, acks.input
 	p.observe(input.read.Load(), input.timely.bytes, took)
@@ -135,7 +135,8 @@ func (o *Overrun) Error() string {
 	return fmt.Sprintf("the program's code has become too slow for an epoch of %d rows", o.Rows)
 }
 
-// awaitTasks waits for the reports of a barrier, and fails the execution if its calls show an Overrun.
+// awaitTasks waits for the reports of a barrier. It fails the execution with an Overrun if the program's code makes so few
+// calls in Env.CodePacedTo that the epoch's rows would take more than four times as long.
 func (ex *Execution) awaitTasks(acks *Acks) error {
 	env, input := &ex.build.env, acks.input
 	if env.CodePacedTo == 0 || !env.MayRepeat || input.timely.rows <= leastOverrunRows {

@@ -14,19 +14,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Urgency says who waits for the end of the open epoch.
+// Urgency is what waits for the end of the open epoch. The coordinator uses it to decide how soon to commit.
 type Urgency uint8
 
 const (
 	// NobodyWaits means that the epoch has only moved positions, and state that no result shows yet.
 	NobodyWaits Urgency = iota
-	// OutputWaits means that it has results, or that its barrier may bring some.
+	// OutputWaits means that the epoch has results, or that its barrier may bring some.
 	OutputWaits
 	// InputWaits means that there are further rows, which may need the commit to get in.
 	InputWaits
 )
 
-// Urgency returns that of the open epoch. The coordinator is woken when it rises.
+// Urgency returns the urgency of the open epoch. The coordinator is woken when it rises.
 func (ex *Execution) Urgency() Urgency {
 	switch {
 	case ex.Link.overdue() || slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return !s.caughtUp.Load() }):
@@ -39,8 +39,8 @@ func (ex *Execution) Urgency() Urgency {
 	return NobodyWaits
 }
 
-// outputFlag is raised by the sinks and tasks of an epoch. They wait for the commit before it, so the coordinator can
-// lower it at a barrier.
+// outputFlag is raised by a sink or a task when the open epoch has, or may have, output. Sinks and tasks first wait for the
+// previous epoch's commit, so the coordinator can lower the flag at a barrier without a race.
 type outputFlag struct {
 	on     atomic.Bool
 	wakeup wait.Signal
@@ -73,12 +73,13 @@ func (s *splitTask) requestBarrier() {
 	s.dirty.Store(true)
 }
 
-// needsBarrier reports whether the split has asked for one, or has ended and gives up its hold only at one.
+// needsBarrier reports whether the split has asked for a barrier, or has ended and can stop holding windows open only at a
+// barrier.
 func (s *splitTask) needsBarrier() bool {
 	return s.requested.Load() || s.ended.Load() && !s.releasable.Load()
 }
 
-// intakeRowBytes is more than an intake usually stores with a row besides its value.
+// intakeRowBytes is more than an intake usually stores with a row besides its value: 1 KiB.
 const intakeRowBytes = 1 << 10
 
 // fillsIntake reports whether the epoch may have read a quarter of the split's max_backlog, which only a commit frees.

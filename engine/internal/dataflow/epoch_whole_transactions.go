@@ -10,25 +10,25 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// wholeEpochs finds the epochs after which the sinks of a changefeed have all results of some transactions,
-// and none of a later one.
+// wholeEpochs finds the whole epochs of a changefeed. After a whole epoch, the changefeed's sinks have all results of the
+// database's transactions up to some point, and no result of a later transaction.
 //
-// To commit only such epochs would need memory for the largest transaction. So any epoch commits, and
-// deliveries end at those that are whole:
+// To commit only whole epochs would need memory for the largest transaction. So any epoch commits, but a delivery to a sink's
+// target ends only at a whole epoch. Rules 1 and 2 make an epoch whole:
 //
-//  1. The changefeed is not partial.
-//  2. Its last rows have passed all operators. In one shard they have if none has steps left. Among several, each
-//     keyed operator on their way takes an epoch without steps, of which shard 0 hears in the next.
-//  3. After any other epoch the changefeed rests as soon as it is not partial. A busy one might otherwise
-//     never have a whole epoch.
+//  1. The changefeed's position lies between transactions; it is not partial.
+//  2. Its last rows have passed all operators. In one shard that holds if no operator has steps left. Among several shards,
+//     each keyed operator on the rows' way takes an epoch without steps, of which shard 0 learns in the next epoch.
+//  3. After an epoch that is not whole, the changefeed stops reading at the next end of a transaction, until an epoch is whole.
+//     A busy changefeed might otherwise never have a whole epoch.
 type wholeEpochs struct {
 	sinks       []*dsl.Node
-	operators   []*dsl.Node // the keyed ones between the changefeed and those
-	depth       int         // the most of them on one path, and the epochs for which its lookups keep rows
+	operators   []*dsl.Node // the keyed operators between the changefeed and sinks
+	depth       int         // the most keyed operators on one path, plus the epochs for which its lookups keep rows
 	distributed bool
 
-	wanted  atomic.Bool // see rule 3
-	reached wait.Signal // wanted was cleared
+	wanted  atomic.Bool // the changefeed must wait for a whole epoch; see rule 3
+	reached wait.Signal // signals that wanted was cleared
 
 	// The feedTask writes these before it answers a barrier, and the coordinator afterwards.
 	partial, changed bool
@@ -51,8 +51,8 @@ func newWholeEpochs(b *Builder, feed dsl.Changefeed) *wholeEpochs {
 	return w
 }
 
-// report takes how the changefeed stands at a barrier. It reads on before the coordinator has judged the epoch,
-// so it must know at once if that cannot be whole.
+// report records the changefeed's state at a barrier. The feedTask continues to read before the coordinator calls decideWhole,
+// so report sets wanted immediately if the epoch cannot be whole.
 func (w *wholeEpochs) report(partial, changed bool) {
 	w.partial, w.changed = partial, w.changed || changed
 	if len(w.sinks) > 0 && (partial || changed && w.distributed) {
@@ -60,7 +60,8 @@ func (w *wholeEpochs) report(partial, changed bool) {
 	}
 }
 
-// decideWhole reports whether the open epoch is whole.
+// decideWhole reports whether the open epoch is whole, and if so lets the changefeed continue. The coordinator calls it once
+// for each epoch.
 func (w *wholeEpochs) decideWhole(acks *Acks, link *Link) bool {
 	switch {
 	case !w.distributed || w.depth == 0:
@@ -70,7 +71,7 @@ func (w *wholeEpochs) decideWhole(acks *Acks, link *Link) bool {
 			w.left = 1
 		}
 	case w.changed:
-		w.left = w.depth + 1 // the first epoch of which it hears is this one, in which no operator has the rows
+		w.left = w.depth + 1 // the first epoch that shard 0 learns of is this epoch, in which no operator has the rows
 	case w.left > 0 && link.input.Any&exchange.Recounting != 0:
 		w.left = w.depth
 	case w.left > w.depth || w.left > 0 && link.input.Any&exchange.Unfinished == 0:
@@ -94,8 +95,8 @@ func (ex *Execution) WholeFor(acks *Acks) (sinks []*dsl.Node) {
 	return sinks
 }
 
-// AwaitsWhole reports whether further epochs lead to a whole one, even without input. The splits must have
-// answered the last barrier.
+// AwaitsWhole reports whether further epochs lead to a whole epoch, even without input. The splits must have answered the last
+// barrier.
 func (ex *Execution) AwaitsWhole() bool {
 	return slices.ContainsFunc(ex.wholes, func(w *wholeEpochs) bool { return !w.partial && (w.changed || w.left > 0) })
 }

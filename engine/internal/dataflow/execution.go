@@ -1,5 +1,3 @@
-// Package dataflow runs a plan: a task for each split and for each part of a keyed operator, with barriers
-// between the epochs. It is given its splits, state and writer, commits nothing, and knows no Kafka.
 package dataflow
 
 import (
@@ -22,7 +20,7 @@ import (
 type Execution struct {
 	splits  []*splitTask
 	loops   []*readLoop
-	wholes  []*wholeEpochs
+	wholes  []*wholeEpochs // one for each changefeed whose sinks take whole transactions
 	tasks   []*task
 	meters  []*stateMeter
 	parties int // number of splits and tasks that answer a barrier
@@ -43,7 +41,7 @@ type Execution struct {
 	clockWarning sync.Once
 	watchdogs    sync.Map // a set of *monitor.Watchdog
 
-	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
+	open atomic.Pointer[barrierRequest] // the latest barrier, which the tasks answer
 }
 
 // errAborted cancels the goroutines of an execution.
@@ -237,7 +235,8 @@ func (ex *Execution) BeginBarrier(e *Epoch) {
 	}
 }
 
-// EndBarrier is the second half. In a distributed pipeline, the epoch's input must have been heard.
+// EndBarrier is the second half of Barrier. In a distributed pipeline, the caller must first pass the epoch's input to
+// Link.Accept.
 func (ex *Execution) EndBarrier() (*Acks, error) {
 	req := ex.open.Load()
 	acks := req.acks
@@ -296,8 +295,8 @@ func (ex *Execution) EndSpans() {
 	}
 }
 
-// Bound prepares an execution to end where another has been. final returns the least watermark that a
-// split ends with, and whether it then sends MaxTime. limit returns the highest that an operator gets.
+// Bound prepares a backfill or a rewind's replay, which must end where an earlier execution has been. final returns the least watermark
+// with which a split ends, and whether the split then sends MaxTime. limit returns the highest watermark that an operator gets.
 func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
 	ex.build.env.Unread = nil
 	for _, s := range ex.splits {
@@ -315,7 +314,8 @@ func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark
 	}
 }
 
-// LimitTables keeps the rows from an event time on waiting in temporal joins, however far their tables have come.
+// LimitTables caps the table watermark of each temporal join at the time that until returns. Stream rows from that time on keep
+// waiting, however far the tables have come.
 func (ex *Execution) LimitTables(until func(*dsl.Node) int64) {
 	for _, t := range ex.tasks {
 		if plan.EmitsByWatermark(t.node) {
@@ -324,8 +324,8 @@ func (ex *Execution) LimitTables(until func(*dsl.Node) int64) {
 	}
 }
 
-// CaughtUp reports whether a sink has the results of all that its sources held when the execution began. Among other
-// shards that is known only of a changefeed's sink, and only in a whole epoch.
+// CaughtUp reports whether a sink has the results of all rows that its sources held when the execution began. In a distributed
+// pipeline that is known only for a sink that takes a changefeed's whole transactions, and only in a whole epoch.
 func (ex *Execution) CaughtUp(sink *dsl.Node, acks *Acks) bool {
 	if len(acks.Unfinished) > 0 || ex.Link != nil && !sink.TakesWholeTransactions() {
 		return false

@@ -23,18 +23,19 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Builder instantiates fragments of the plan. Close releases all that it has built.
+// Builder turns the fragments of a plan into chains and tasks, and holds what they share. A fragment is the part of the graph
+// from a source or a keyed operator to the next exchanges and sinks. Close releases all that the Builder has built.
 type Builder struct {
-	began int64 // before any reader was opened
+	began int64 // when the execution began, in microseconds; no reader was opened earlier
 
-	calls    context.Context // see connect
+	calls    context.Context // for operators that call a service; see connect
 	env      Env
 	ctx      context.Context // the execution's
 	stages   map[*dsl.Node]*stage
-	inboxes  *exchange.Budget
-	pause    *pause
-	throttle *pause      // see Execution.Throttle
-	spilled  atomic.Bool // see eventtime.Memory
+	inboxes  *exchange.Budget // the memory budget that all inboxes share
+	pause    *pause           // held while no split may read; see source_pause.go
+	throttle *pause           // see Execution.Throttle
+	spilled  atomic.Bool      // some task's state has outgrown memory; see eventtime.Memory
 	time     *sharedTime
 	arrival  *arrivalClock
 	link     *Link // nil unless the pipeline is distributed
@@ -51,8 +52,8 @@ type Builder struct {
 	sideChains  []*SideChain
 	errorChains map[*dsl.Node]*chain // see Reject
 
-	watermarks   map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
-	sinks        map[*dsl.Node][]*sinkInput     // likewise
+	watermarks   map[*dsl.Node][]*monitor.Gauge // by node, the watermarks of the chains that run it
+	sinks        map[*dsl.Node][]*sinkInput     // by sink, its input in each chain that feeds it
 	pollers      map[*dsl.Node]*upstreamPoller  // by source
 	disorders    map[*dsl.Node]*disorder        // by the head of a fragment
 	idleLateness idleLateness
@@ -76,7 +77,8 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
 	b.inboxes = shared
 	if shared.Limit != exchange.Unbounded {
-		// Queued rows are state to be, which splits do not see when they decide to read ahead.
+		// Queued rows will become state, but splits do not see them as state when they decide to read ahead. So inboxes get
+		// at most an eighth of the buffer memory.
 		shared.Limit = b.inboxLimit(min(shared.Limit, max(1, b.env.State.BufferMemory()/8)))
 		shared.Idle = max(b.env.State.BufferMemory()/16/int64(max(len(b.env.Plan.Stages), 1)), 1<<20)
 	}
@@ -96,7 +98,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 		name, tasks, owner := b.env.State.Of(n)
 		rowByRow := &b.env.Isolation[n].rowByRow
 		if b.link != nil {
-			rowByRow = new(atomic.Bool) // the senders have committed what they carry
+			rowByRow = new(atomic.Bool) // a sender in another shard has committed its rows, and cannot send them again singly
 		}
 		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), rowByRow)}
 		st.exchange.OmitsKeys = b.link == nil && b.env.Plan.IgnoresKeys(n)
@@ -120,8 +122,8 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	}
 }
 
-// senders returns how many senders the tasks have for that many chains of a fragment. The link stands in
-// for the chains of all shards.
+// senders returns how many senders an operator's tasks have, if that many chains of a fragment feed them. In a distributed
+// pipeline the Link is the only sender, and stands in for the chains of all shards.
 func (b *Builder) senders(chains int) int {
 	if b.link != nil {
 		return 1
@@ -174,7 +176,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f.Head.Kind != dsl.Sink { // a delivery's error rows are never provisional
+		if f.Head.Kind != dsl.Sink { // a chain that begins at a sink carries the rows that its target has rejected, which are never provisional
 			s.streamLedger, s.tableLedger = b.env.Ledger(n)
 			s.onlyFinal, s.holdsTable = plan.EmitsChanges(f.Head), b.env.Plan.HoldsTable(n)
 		}
@@ -247,7 +249,7 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	return s
 }
 
-// measure includes a node's instance in a chain in the node's statistics.
+// measure includes a node's instance in a chain in the node's statistics, and returns the timer for its work.
 func (b *Builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 	b.watermarks[n] = append(b.watermarks[n], c.watermarkGauge)
 	account := &b.env.Progress.Node(n).Time
@@ -369,7 +371,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 func checkLayout(n *dsl.Node, view *statestore.View) error {
 	err := view.UpgradeLayout(cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout, n.Op.ReadsLayout)
 	if changed, ok := errors.AsType[*statestore.LayoutError](err); ok {
-		changed.Operator = n.Name // rather than its stable name
+		changed.Operator = n.Name // the user knows this name, not the stable name of the state
 		return changed
 	}
 	if err != nil {
@@ -383,7 +385,7 @@ func openKeyed(n *dsl.Node, op operators.Operator, ctx *operators.Context, view 
 	return guard(n, func() error { return op.Open(ctx) })
 }
 
-// openSplit returns a split's reader, or nil for the member of a changefeed.
+// openSplit returns a split's reader. It returns nil for a member of a changefeed, whose feedTask reads for it.
 func (b *Builder) openSplit(n *dsl.Node, at Split) (connectors.Reader, error) {
 	if n.Source.Changefeed != nil && b.env.Changefeeds != nil {
 		return nil, nil

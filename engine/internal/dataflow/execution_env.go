@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Env is all that an execution is given. Positions come with its splits.
+// Env is everything that an execution gets from its caller, except the positions, which come with each Split.
 type Env struct {
 	Plan     *plan.Plan
 	Progress *monitor.Progress
@@ -30,7 +30,8 @@ type Env struct {
 	// Spared, if set, returns the windows that an operator must not emit, if there are any.
 	Spared func(*dsl.Node) (s plan.Spared, has bool)
 
-	// Inexact reports whether an operator's state is known not to match its tables, so that stopping would not help. It can be nil.
+	// Inexact reports whether an operator's state is already known not to match its input tables. An unmatched retraction then
+	// only warns, since stopping would not help. Inexact can be nil.
 	Inexact func(*dsl.Node) bool
 
 	// NewWriter returns a writer to the open epoch, for one goroutine.
@@ -42,41 +43,42 @@ type Env struct {
 	Sinks     Sinks
 	// Outbox returns a writer to a sink's outbox, for one goroutine.
 	Outbox func(sink *dsl.Node) (connectors.LogSink, error)
-	// Ledger returns the ledger of a stream's or of a table's sink, if it has one.
+	// Ledger returns a sink's ledger, if it has one: the record of the provisional rows that the sink has been given. Only the
+	// result that fits the sink's input, a stream or a table, is set.
 	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
 
-	// EpochFull reports whether the open transaction has reached its size or its time.
+	// EpochFull reports whether the open transaction has reached its limit of size or time.
 	EpochFull func() bool
 	// EpochBegan returns when the first attempt at the open epoch began.
 	EpochBegan func() time.Time
 	// AwaitStopGrace returns an error once a run that was asked to end has waited enough for calls, or nil when ctx ends.
 	AwaitStopGrace func(ctx context.Context) error
 
-	Quiet  *QuietTimes                // nil keeps none
-	Clocks map[string]eventtime.Clock // see Acks
-	Shard  int                        // for Quiet
+	Quiet  *QuietTimes                // nil: idle timers restart with each execution
+	Clocks map[string]eventtime.Clock // the silence clocks of the last commit; see Acks.Clocks
+	Shard  int                        // the shard's number
 
 	Unread *Unread // nil: now() waits for no input
 
-	// SinkWatermarks returns those of the last commit. It can be nil.
+	// SinkWatermarks returns the watermarks of the sinks' topics as of the last commit. It can be nil.
 	SinkWatermarks func() map[sinkwatermark.Target]int64
 	// RewindStamp returns the stamp of the last rewind that has outdated records in a sink's topics, or 0.
 	RewindStamp func(sink *dsl.Node) int64
 	// CheckRewind fails if the pipeline has read records that a rewind has outdated. It can be nil.
 	CheckRewind RewindCheck
-	// AcceptGap lets a join continue with a table whose writer has left out versions.
+	// AcceptGap is --accept-gap. It lets a join continue with a table whose upstream pipeline has left out versions.
 	AcceptGap bool
 
 	Isolation     Isolations
-	Wakeup        wait.Signal   // the epoch may be ready to end
+	Wakeup        wait.Signal   // wakes the coordinator: the epoch may be ready to end
 	ExchangeBytes int64         // the memory budget of all inboxes
 	PacedTo       time.Duration // how long an epoch of a backlog should take, with its barrier; 0 for no limit
 
-	CodePacedTo time.Duration // PacedTo for a program's code, whose rows are counted
+	CodePacedTo time.Duration // PacedTo for the Go code of a user's program, whose input is counted in rows
 	MayRepeat   bool          // an epoch can end with an Overrun
-	Overrun     int64         // the rows of the one that has ended the last execution, or 0
+	Overrun     int64         // the rows of the Overrun that has ended the last execution, or 0
 
-	Changefeeds []dsl.Changefeed // none if the sources are replayed, or stand for others
+	Changefeeds []dsl.Changefeed // empty if the sources are replayed, or are substitutes for the real sources
 
 	Peers    *Peers            // nil unless the pipeline is distributed
 	Redrives *RedriveIndex     // nil unless dead letters are redriven
@@ -89,7 +91,7 @@ type State interface {
 	Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32)
 	// Memory returns the bytes that all operators use, and their limit.
 	Memory() (used, limit int64)
-	// BufferMemory returns the size from which epochs and inboxes derive.
+	// BufferMemory returns the number of bytes from which the limits of epochs and inboxes are derived.
 	BufferMemory() int64
 	// Checkpoint runs on a task's goroutine after each committed epoch.
 	Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error
@@ -112,18 +114,18 @@ type Writer interface {
 type Split struct {
 	connectors.Split
 	Source    connectors.Source
-	From      []byte // the position to open it at; nil for the source's configured start
-	Position  []byte // the committed one; nil if there is none
-	Watermark int64
-	Hold      sinkwatermark.Hold
-	Newest    *int64            // no row so far has a later event time; nil if unknown
-	Marks     map[string][]byte // the committed ones
-	Arrivals  *arrivals.Journal // the times of arrival to repeat, or nil
-	Entries   []*redrive.Entry  // the records of dead letters that enter before it is read
+	From      []byte             // the position to open it at; nil for the source's configured start
+	Position  []byte             // the committed position; nil if there is none
+	Watermark int64              // the committed watermark
+	Hold      sinkwatermark.Hold // the committed state of its wait for an upstream pipeline
+	Newest    *int64             // no row so far has a later event time; nil if unknown
+	Marks     map[string][]byte  // the committed marks; see connectors.Marker
+	Arrivals  *arrivals.Journal  // the times of arrival to repeat, or nil
+	Entries   []*redrive.Entry   // redriven dead letters, which enter before the split is read
 
 	Finished   uint64 // see SplitReport
-	Known      bool   // an epoch has committed it
-	Superseded bool   // see succession
+	Known      bool   // an epoch has committed the split
+	Superseded bool   // a newer file has taken over from this file; see succession
 }
 
 func (s Split) resumeMarks() {

@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// trialPartitions is the number of partitions per source in a seeded trial.
+// trialPartitions is the number of partitions per source in a trial with a seed: three.
 const trialPartitions = 3
 
-// Script runs executions on supplied rows, one epoch at a time, from the caller's goroutine. It uses
-// the same chains, exchanges and tasks as a run, and never waits.
+// Script drives a trial, the test of a pipeline on supplied rows. It runs executions one epoch at a time, from the caller's
+// goroutine. It uses the same chains, exchanges and tasks as a real run, and never waits.
 type Script struct {
 	// Graph is the pipeline's, with sources that read the supplied rows.
 	Graph *dsl.Graph
@@ -112,8 +112,8 @@ func (t *Script) Advance(source string, to int64) {
 	}
 }
 
-// Begin takes the place of a new execution's goroutines. loaded is set once an epoch has committed,
-// since the first one loads the tables.
+// Begin takes the place of Execution.Run: it prepares a new execution, and starts no goroutine. loaded is set once an epoch has
+// committed, since the first epoch loads the tables.
 func (t *Script) Begin(ex *Execution, loaded bool) error {
 	t.execution = ex
 	for _, task := range ex.tasks {
@@ -124,7 +124,7 @@ func (t *Script) Begin(ex *Execution, loaded bool) error {
 		}
 	}
 	for _, s := range ex.splits {
-		// Nothing waits, and an epoch reads all.
+		// In a trial no split waits, and an epoch reads all supplied rows.
 		s.time.Untrack()
 		s.awaits = nil
 		s.pause = &pause{}
@@ -226,7 +226,7 @@ func (t *Script) work(messages int) error {
 	return nil
 }
 
-// processOneMessage lets one task process one message. It returns false if there is none.
+// processOneMessage lets one task process one message. It returns false if no task has a message.
 func (t *Script) processOneMessage() (bool, error) {
 	first, sender := 0, 0
 	if t.rng != nil && len(t.execution.tasks) > 0 {

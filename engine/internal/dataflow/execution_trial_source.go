@@ -20,7 +20,7 @@ import (
 type trialSource struct {
 	node        *dsl.Node
 	partitions  [][]chunk
-	times       *timeAssigner // nil: the source declares none
+	times       *timeAssigner // nil if the source declares no event time, or uses the time of arrival
 	top         int64         // the highest event time so far, over all partitions
 	partitionOf map[int64]int // the partition of each event time, if rows are spread
 	start       int           // the partition of the first row
@@ -30,7 +30,7 @@ type trialSource struct {
 
 // chunk is the result of one Read.
 type chunk struct {
-	number int             // sequence number within the Trial
+	number int             // sequence number within the Script
 	rows   *columnar.Batch // nil: none
 	first  int64           // offset of the first row
 	// reached is the source's event time before these rows, or MinTime if unspecified.
@@ -157,7 +157,7 @@ type trialReader struct {
 	source  *trialSource
 	split   connectors.Split
 	at      int                        // index of the next chunk
-	records connector.ForwardedRecords // only the tombstones of the last one
+	records connector.ForwardedRecords // holds only the tombstones of the last chunk
 }
 
 // next returns the next chunk without consuming it, or nil.

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 )
 
-// watched puts a goroutine under a watchdog, if its chains have code of the program.
+// watched puts a goroutine under a watchdog, if its chains run Go code of the user's program, which can hang.
 func (ex *Execution) watched(run func(context.Context) error, chains ...*chain) func(context.Context) error {
 	var watches []*stopwatch.Task
 	for _, c := range chains {
@@ -39,7 +39,7 @@ func (ex *Execution) activity(watches []*stopwatch.Task) monitor.Activity {
 	return latest
 }
 
-// chainsOf returns the chains that a loop runs: one, or those of a changefeed's members.
+// chainsOf returns the chains that a loop runs: a split's chain, or the chains of a changefeed's members.
 func (ex *Execution) chainsOf(l *readLoop) (chains []*chain) {
 	if len(ex.build.code) == 0 {
 		return nil

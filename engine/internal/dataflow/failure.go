@@ -88,8 +88,8 @@ func NewIsolations(g *dsl.Graph) Isolations {
 	return all
 }
 
-// SingleRows feeds a failed node row by row. It returns false if the node has failed that way too, and
-// so without a row: in Open, Watermark or Timer.
+// SingleRows makes the next attempt feed a failed node row by row. It returns false if the node was fed that way already. Then
+// no row is to blame: the node has failed in Open, Watermark or Timer.
 func (all Isolations) SingleRows(f *NodeFailure) bool { return !all[f.Node].rowByRow.Swap(true) }
 
 // SkipRow sends a poison row to the error port from now on. It returns false if that cannot help.
@@ -102,7 +102,7 @@ func (all Isolations) SkipRow(row *PoisonRow) bool {
 	return true
 }
 
-// End returns to batches, once the epoch has committed.
+// End makes all nodes take batches again. It is called once the epoch has committed.
 func (all Isolations) End() {
 	for _, s := range all {
 		s.rowByRow.Store(false)

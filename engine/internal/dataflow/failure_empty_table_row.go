@@ -13,25 +13,27 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// emptyRows recognizes the row for an empty table in the operators downstream. Every table begins empty, so
-// a failure on that row, such as a division by its count, is no fault of the input: the operator just has no result for it.
+// emptyRows recognizes the row that an aggregate without keys emits for empty input, such as a count of 0, in the operators
+// downstream. Every table begins empty, so a failure on that row, such as a division by its count, is no fault of the input:
+// the operator just has no result for it.
 //
 // A mark on the row would not survive the state of a join, a scan or the way to another shard. So the row is known by its
-// values, which are computed when the first row fails. Stateless operators are run on it. Through the others that
+// values, which are computed when the first row fails. Stateless operators are run on the row. Through other operators that
 // emit a table, its columns are followed by name.
 type emptyRows struct {
 	plan     *plan.Plan
 	progress *monitor.Progress
 
 	find   sync.Once
-	values map[string][]rowValues // by the name of the operator that they reach, which its copy in a backfill has too
-	logged sync.Map               // those names
+	values map[string][]rowValues // by the name of the operator that they reach; a backfill's copy has the same name
+	logged sync.Map               // the names of the operators that have warned
 }
 
 // rowValues holds the encoded values of some columns of a row, by name.
 type rowValues map[string]string
 
-// isEmptyTableRow reports whether a row that has failed in an operator is the row for an empty table, or was joined with it.
+// isEmptyTableRow reports whether a row that has failed in an operator is the row for an empty table, or was joined with it. It
+// warns once for each operator.
 func (r *emptyRows) isEmptyTableRow(n *dsl.Node, b *columnar.Batch, row int32, cause error) bool {
 	r.find.Do(r.findValues)
 	if !slices.ContainsFunc(r.values[n.Name], func(v rowValues) bool { return v.match(valuesOf(b, row)) }) {
@@ -55,7 +57,7 @@ func (r *emptyRows) findValues() {
 	}
 }
 
-// follow passes a batch of the row, which may be nil, to the readers of a port.
+// follow passes a batch with the row for an empty table to the readers of a port. b can be nil.
 func (r *emptyRows) follow(from plan.Port, b *columnar.Batch) {
 	if b == nil {
 		return
@@ -73,7 +75,8 @@ func (r *emptyRows) follow(from plan.Port, b *columnar.Batch) {
 	}
 }
 
-// run follows the results of a stateless operator. If that fails, there are none.
+// run runs a new instance of a stateless operator on the row, and follows its results. If the operator fails, it has no
+// results.
 func (r *emptyRows) run(n *dsl.Node, b *columnar.Batch) {
 	_ = guard(n, func() error {
 		op, err := n.Op.New()
@@ -138,7 +141,7 @@ func (v rowValues) readBy(n *dsl.Node) bool {
 	return len(read) == 0 || read[0] == nil || slices.ContainsFunc(read[0], func(name string) bool { return v[name] != "" })
 }
 
-// match reports whether the two have a column in common, and agree in all such.
+// match reports whether v and other have a column in common, and agree in all common columns.
 func (v rowValues) match(other rowValues) (matches bool) {
 	for name, value := range v {
 		if has, known := other[name]; known {

@@ -17,14 +17,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// failureSink applies each node's error policy to the failed rows of one chain. It converts
-// routed rows to dsl.ErrorSchema and buffers them until flush, because a row can fail in the
-// middle of another node's call. Failures should be rare, so it is not optimized.
+// failureSink applies each node's on_error policy to the failed rows of one chain. It converts routed rows to dsl.ErrorSchema
+// and buffers them until flush, because a row can fail in the middle of another node's call. Failures should be rare, so it is
+// not optimized.
 type failureSink struct {
-	routes    map[*dsl.Node]*port // each node's error port or the pipeline's
+	routes    map[*dsl.Node]*port // by node, its own error port or the pipeline's `errors`
 	stats     func(*dsl.Node) *monitor.Node
 	rows      map[*dsl.Node]*errorRows
-	dropped   map[*dsl.Node]*monitor.Lost // since the last barrier
+	dropped   map[*dsl.Node]*monitor.Lost // the rows dropped since the last barrier
 	spans     *spans.Task
 	hide      func(string) string // dsl.Graph.Hide
 	causes    diagnosis.Observer  // can be nil
@@ -34,11 +34,11 @@ type failureSink struct {
 	empty     *emptyRows
 	waited    waitedRows
 	entering  *redrive.Entry    // the redriven record whose rows are passing through a split's chain, or nil
-	entered   *RedriveIndex     // in other chains, finds such records; may be nil
+	entered   *RedriveIndex     // finds redriven records in chains that no split runs; may be nil
 	rebuild   *redrive.Failures // nil unless the chain rebuilds state
 	link      *Link             // nil unless the pipeline is distributed
 	order     []*dsl.Node       // nodes with rows waiting, in order of their first failure
-	depth     int               // of the error rows that flush is pushing; 0 outside of it
+	depth     int               // errorRows.depth of the rows that flush is pushing; 0 outside of flush
 	err       error             // the first failure of a node whose policy is to fail
 }
 
@@ -50,8 +50,8 @@ type RowFailure struct {
 	Cause  error
 	Rate   float64 // the rate that was exceeded; 0 if the policy is to fail at once
 
-	comesBack   bool // it is an error row, so routing it cannot help
-	delivered   bool // the sink's target has rejected it
+	comesBack   bool // the row is itself an error row, so routing it cannot help
+	delivered   bool // the sink's target has rejected the row
 	replaceable bool // see connectors.OutboxPlan.Extendable
 }
 
@@ -78,6 +78,7 @@ func (f *RowFailure) Error() string {
 
 func (f *RowFailure) Unwrap() error { return f.Cause }
 
+// errorRows buffers one node's failed rows, in the columns of dsl.ErrorSchema.
 type errorRows struct {
 	cols   []*columnar.Buffer
 	traces columnar.Traces
@@ -165,7 +166,8 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 	}
 }
 
-// applyPolicy applies a node's policy to a failed row. redriven is nil unless the row is of a dead letter.
+// applyPolicy applies a node's on_error policy to a failed row. at names the row's origin. redriven is nil unless the row comes
+// from a dead letter. If the row is routed, fill appends all columns after the node and the error text.
 func (s *failureSink) applyPolicy(node *dsl.Node, cause error, at string, redriven *redrive.Entry, fill func(*errorRows)) {
 	stats := s.stats(node)
 	failed := stats.Errors.Add(1) - stats.RedriveErrors.Load()
@@ -210,7 +212,7 @@ func (s *failureSink) applyPolicy(node *dsl.Node, cause error, at string, redriv
 	fill(r)
 }
 
-// drop counts a failed row that goes nowhere.
+// drop counts a failed row that no sink gets.
 func (s *failureSink) drop(node *dsl.Node, at, cause string) {
 	if s.dropped == nil {
 		s.dropped = map[*dsl.Node]*monitor.Lost{}
@@ -254,7 +256,7 @@ func (s *failureSink) flush() error {
 	return s.err
 }
 
-// withoutRow returns the given rows of a dsl.ErrorSchema batch, with a null row wherever raw holds
+// withoutRow returns the given rows of a dsl.ErrorSchema batch, with null in the column `row` wherever the column `raw` holds
 // the record.
 func withoutRow(b *columnar.Batch, rows []int32) *columnar.Batch {
 	c, row := b.Select(rows), columnar.NewBuffer(dsl.ErrorSchema.Columns[8].Type, b.Rows)
@@ -269,8 +271,8 @@ func withoutRow(b *columnar.Batch, rows []int32) *columnar.Batch {
 	return c
 }
 
-// withoutRecords returns a dsl.ErrorSchema batch with null in key and raw. An operator that has held
-// a row finds its record only for a while, so they differ when a later run repeats the failure.
+// withoutRecords returns a dsl.ErrorSchema batch with null in `key` and `raw`. The record behind a row that an operator has
+// held can be found only for a while, so those columns can differ when a later run repeats the failure.
 func withoutRecords(b *columnar.Batch) *columnar.Batch {
 	nulls := columnar.NewBuffer(dsl.ErrorSchema.Columns[7].Type, b.Rows)
 	for range b.Rows {

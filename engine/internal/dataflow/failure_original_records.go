@@ -17,7 +17,7 @@ type originals struct {
 	find    func(f connectors.Finder, offset int64, recent bool) (key, value []byte, ok bool)
 	readers *findingReaders
 	finders map[columnar.Origin]connectors.Finder
-	shared  []columnar.Origin // of the finders of sharedTasks, oldest first
+	shared  []columnar.Origin // the origins in finders that a sharedTask reads, oldest first
 }
 
 // findingReaders holds an execution's readers by the origin of their rows.
@@ -26,7 +26,7 @@ type findingReaders struct {
 	shared   sync.Map // the sharedTasks of a source, by its name
 }
 
-// maxSharedFinders bounds the files that a chain keeps open for its failed rows.
+// maxSharedFinders bounds the files that a chain keeps open for its failed rows: eight.
 const maxSharedFinders = 8
 
 func (r *findingReaders) add(source string, s connectors.Split, reader connectors.Reader) {

@@ -15,22 +15,23 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// The records of redriven dead letters enter through the task of their split, at the start of an execution and
-// before it reads anything. So:
+// A redrive reprocesses dead letters. Each of their records, a redrive.Entry, enters the pipeline through the task of its
+// split, at the start of an execution and before the task reads anything. So:
 //
-//  1. They are late or not by the split's committed watermark, like its next row would be. They do not move it.
-//  2. They enter also if the split has been read to its end.
-//  3. No split and no sender is added, which would hold windows open.
+//  1. The split's committed watermark decides whether a record is late, as it would for the split's next row. A record does not
+//     move that watermark.
+//  2. Records enter even if the split has been read to its end.
+//  3. A redrive adds no split and no sender, which would hold windows open.
 
 // redriveQueue holds a split's records that are yet to enter.
 type redriveQueue struct {
 	source   connectors.Source
-	table    bool                 // its records are changes of a table, and the newest of their keys; see RefuseSuperseded
-	stages   map[*dsl.Node]*stage // for their floors
+	table    bool                 // the records are a table's changes, each the newest of its key; see RefuseSuperseded
+	stages   map[*dsl.Node]*stage // for the floors of the operators; see markLateDownstream
 	waiting  []*redrive.Entry
-	entered  []*redrive.Entry    // since the last barrier
-	decoder  connector.Redecoder // of the last record
-	decoding string              // that record's split
+	entered  []*redrive.Entry    // the records delivered since the last barrier
+	decoder  connector.Redecoder // the decoder of the last record
+	decoding string              // the split that decoder was made for
 }
 
 // enterNext delivers the next waiting record.
@@ -53,7 +54,7 @@ func (s *splitTask) enterNext(ctx context.Context) error {
 	return nil
 }
 
-// redecode decodes a record with the present version. If the source cannot, the record fails again.
+// redecode decodes a record with the present version of the pipeline. If the source cannot do that, the record fails again.
 func (s *splitTask) redecode(ctx context.Context, r *connector.FailedRecord) (*connectors.Read, error) {
 	in := &s.redriveQueue
 	if in.decoder == nil || in.decoding != r.Split {
@@ -85,7 +86,8 @@ func newRedecoder(ctx context.Context, n *dsl.Node, source connectors.Source, sp
 	return &connector.TextRedecoder{Source: n.Name, Split: split, Format: d}, nil
 }
 
-// shownKey returns the key that an error row shows for a record. Those of an intake are not the sender's.
+// shownKey returns the key that an error row shows for a record. It returns nil for a source with an intake, whose keys do not
+// come from the sender.
 func shownKey(source *dsl.Node, r *connector.FailedRecord) []byte {
 	if plan.HasIntake(source) {
 		return nil
@@ -93,7 +95,8 @@ func shownKey(source *dsl.Node, r *connector.FailedRecord) []byte {
 	return r.Key
 }
 
-// enter pushes the rows and errors of a record along its route.
+// enter pushes the rows and errors of a record along its route: the part of the graph that leads to where the record has
+// failed.
 func (s *splitTask) enter(ctx context.Context, e *redrive.Entry, rd *connectors.Read) error {
 	redriveFilter := newRedriveFilter(e)
 	defer s.chain.restrictToRoute(e, redriveFilter, s.redriveQueue.table)()
@@ -130,20 +133,20 @@ func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connect
 	if err := s.chain.pushRead(s.node, b); err != nil || !redriveFilter.missed() {
 		return err
 	}
-	redriveFilter.inverted = true // to count rows twice, as the preview has warned, is better than to lose one
+	redriveFilter.inverted = true // counting rows twice, as the preview has warned, is better than losing a row
 	e.WasRepeated(e.Route.Filtered)
 	return s.chain.pushRead(s.node, b)
 }
 
-// timeOfEntry returns the rows of a record with all their columns and times, and leaves the split's clock as it is.
+// timeOfEntry returns the rows of a record with all their columns and event times. It does not move the split's watermark.
 func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*columnar.Batch, error) {
 	b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
 	if err != nil || s.assigner == nil {
 		return b, err
 	}
 	open, stamper := s.assigner.open, s.assigner.stamper
-	s.assigner.open = nil    // no rows follow it
-	s.assigner.stamper = nil // by its recorded time it would be late
+	s.assigner.open = nil    // no rows follow the record, so max_ahead cannot read ahead
+	s.assigner.stamper = nil // by its recorded time of arrival the record would be late
 	b, err = s.assigner.assign(ctx, b, rd, s.time.Scratch(), s.chain.fails)
 	s.assigner.open, s.assigner.stamper = open, stamper
 	if err != nil {
@@ -155,8 +158,9 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 	return b, nil
 }
 
-// markLateDownstream notes whether b will be late at an operator that another task feeds, by its watermark or by that
-// operator's floor. The rows may get there only after their outcome has been committed.
+// markLateDownstream marks the entry as late if a row of b will be late at an operator that another task feeds, by the split's
+// watermark or by that operator's floor. This must be predicted, because the rows may get there only after the entry's outcome
+// has been committed.
 func (s *splitTask) markLateDownstream(e *redrive.Entry, b *columnar.Batch) {
 	if len(e.Route.Distant) == 0 || b.Before == nil {
 		return
@@ -172,8 +176,9 @@ func (s *splitTask) markLateDownstream(e *redrive.Entry, b *columnar.Batch) {
 	}
 }
 
-// restrictToRoute makes the chain pass rows only along an entry's route, until the returned function is called. Unless they
-// are the newest of their keys, the rows keep their own times, so that they replace no later row of a table.
+// restrictToRoute makes the chain pass rows only along an entry's route, until the returned function is called. newest is set
+// if the rows are the newest changes of their keys. Otherwise the rows keep their own event times, so that they replace no
+// later row of a table.
 func (c *chain) restrictToRoute(e *redrive.Entry, redriveFilter *redriveFilter, newest bool) (restore func()) {
 	all := map[*port][]consumer{}
 	for key, p := range c.ports {
@@ -227,7 +232,7 @@ func NewRedriveIndex(entries []*redrive.Entry) *RedriveIndex {
 	return x
 }
 
-// Clear lets go of the entries, once their rows have been processed.
+// Clear releases the entries, once their rows have been processed.
 func (x *RedriveIndex) Clear() { x.byPosition.Store(nil) }
 
 // entryOf returns the entry behind row i of p, or nil for an ordinary row.
@@ -244,8 +249,8 @@ func (s *failureSink) entryOf(p *columnar.Positions, i int32) *redrive.Entry {
 	return nil
 }
 
-// failedAgain notes the failure of a redriven row, and returns the policy for it. That never stops the pipeline,
-// which would redrive the row at each start.
+// failedAgain records the failure of a redriven row, and returns the policy for it. That policy never stops the pipeline, since
+// each restart would redrive the row and stop again.
 func (s *failureSink) failedAgain(e *redrive.Entry, node *dsl.Node, cause error) dsl.Policy {
 	s.stats(node).RedriveErrors.Add(1)
 	why := node.Name + ": " + s.hide(cause.Error())

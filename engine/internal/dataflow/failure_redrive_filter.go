@@ -10,13 +10,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// redriveFilter stands before the node at which some rows of a redriven record have failed, and lets only those pass.
-// It knows them by the column `row` of their letters, so it finds none if the fix has changed them on their way.
+// redriveFilter handles a redriven record of which only some rows have failed. It stands before the node at which they failed,
+// and lets only those rows pass. It recognizes them by the column `row` of their dead letters, so it finds none if the fixed
+// pipeline changes them on their way.
 type redriveFilter struct {
-	failed  []any  // the rows, as decoded JSON; nil if a letter lacks its row
-	found   []bool // of each
+	failed  []any  // the failed rows, as decoded JSON; an element is nil if its dead letter lacks the row
+	found   []bool // whether each element of failed has been seen
 	stopped bool   // it has held back a row
-	// inverted makes it pass the rows that it has held back before.
+	// inverted makes the filter pass the rows that it has held back before.
 	inverted bool
 }
 
@@ -32,7 +33,7 @@ func newRedriveFilter(e *redrive.Entry) *redriveFilter {
 	return f
 }
 
-// before returns a consumer that passes the failed rows on to another.
+// before returns a consumer that passes only the failed rows on to next.
 func (f *redriveFilter) before(next consumer) consumer { return filtered{f, next} }
 
 type filtered struct {
@@ -75,7 +76,8 @@ func decodeRow(text []byte) (row any) {
 	return row
 }
 
-// contains reports whether a row has all that a letter shows of one, which lacks the columns that nothing read.
+// contains reports whether row has all the values of part. part comes from a dead letter, which lacks the columns that nothing
+// read.
 func contains(row, part any) bool {
 	members, isObject := part.(map[string]any)
 	all, bothAre := row.(map[string]any)

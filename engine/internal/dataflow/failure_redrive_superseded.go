@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// RefuseSuperseded refuses the entries of a table's partition whose key has changed again since. A table keeps
-// nothing of a deleted row, and a sink nothing at all, so only the partition can tell. It is read from the first
-// entry to the split's position, which is where the entries will enter.
+// RefuseSuperseded refuses to redrive the dead letters of a table's partition whose key has changed again since. A table keeps
+// nothing of a deleted row, and a sink keeps nothing at all, so only the partition can tell. The partition is read from the
+// first entry to the split's position, which is where the entries will enter.
 func RefuseSuperseded(ctx context.Context, source *dsl.Node, key []string, at Split) error {
 	entries := slices.DeleteFunc(slices.Clone(at.Entries), func(e *redrive.Entry) bool { return e.Route == nil })
 	if len(entries) == 0 {
@@ -54,7 +54,7 @@ type tableKeys struct {
 	keys    columnar.Keys
 }
 
-// ofEntries returns the entries by the keys that they change. Those that fail again change none.
+// ofEntries returns the entries by the keys that they change. An entry that fails again changes no key.
 func (k *tableKeys) ofEntries(ctx context.Context, source *dsl.Node, at Split, entries []*redrive.Entry) (map[string][]*redrive.Entry, error) {
 	d, err := newRedecoder(ctx, source, at.Source, at.Split)
 	if err != nil {
@@ -73,7 +73,7 @@ func (k *tableKeys) ofEntries(ctx context.Context, source *dsl.Node, at Split, e
 	return byKey, nil
 }
 
-// scan calls do for the changes of a partition between an offset and its position.
+// scan calls do for each change of a partition after an offset, up to the split's committed position.
 func (k *tableKeys) scan(ctx context.Context, at Split, after int64, do func(key []byte, offset int64)) error {
 	replayer, ok := at.Source.(connectors.Replayer)
 	if !ok {

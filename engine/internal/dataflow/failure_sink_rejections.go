@@ -22,7 +22,7 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 		if c, err = b.chain(b.env.Plan.ErrorFragment(sink), &gate{ctx: b.ctx}); err != nil {
 			return fmt.Errorf("sink %s: %w", sink.Name, err)
 		}
-		c.watermarkGauge.Set(columnar.MaxTime) // it holds nothing back
+		c.watermarkGauge.Set(columnar.MaxTime) // this chain holds no watermark back
 		b.errorChains[sink] = c
 	}
 	for row, cause := range causes {

@@ -12,25 +12,28 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A shard that would only repeat its last barrier leaves the epoch open. Watermarks that move without rows, as by the time
-// of arrival, make that hard: only a commit takes them to the tasks. So the two ends divide the work:
+// A shard of a distributed pipeline commits no epoch if it would only repeat its last barrier. Watermarks that move without
+// rows, as by the time of arrival, make that hard: only a commit takes them to the tasks. So the sending and the receiving
+// shard divide the work:
 //
-//  1. A shard whose watermarks have just moved says exchange.Ticking. From then on it keeps to itself every
-//     advance that is no faster than the clock.
-//  2. A shard that hears Ticking commits before the clock can have made one of its results due; see Slack. All
-//     others then commit too, with their present watermarks.
+//  1. A shard whose watermarks have just moved sets the flag exchange.Ticking. From then on it does not commit for an advance
+//     that is no faster than the clock.
+//  2. A shard that receives Ticking commits before the clock can have made one of its results due; see Slack. All other shards
+//     then commit too, with their present watermarks.
 
-// tickLag bounds how far a watermark that follows the clock trails it: it moves in seconds, a step late.
+// tickLag bounds how far a watermark that follows the clock trails the clock: two seconds. Such a watermark moves in steps, and
+// a step late.
 const tickLag = 2 * time.Second
 
-// lastBarrier is what a shard has last told the others.
+// lastBarrier is the barrier that this shard has last sent to the other shards.
 type lastBarrier struct {
 	exchange.Barrier
-	at, moved time.Time // when that was, and when a watermark had last moved
+	at, moved time.Time // when it was sent, and when a watermark had last moved
 }
 
-// AwaitSplits waits until all splits have answered BeginBarrier, and returns their reports. The caller then calls
-// EndBarrier. If they report nothing new, it may instead announce the epoch, which then stays open for the tasks.
+// AwaitSplits waits until all splits have answered BeginBarrier, and returns their reports. The caller then calls EndBarrier.
+// If the splits report nothing new, the caller may instead announce the epoch to release the splits; the epoch then stays open
+// for the tasks.
 func (ex *Execution) AwaitSplits() (*Acks, error) {
 	acks := ex.open.Load().acks
 	if err := ex.await(acks.splitsComplete, nil); err != nil {
@@ -53,8 +56,8 @@ func (l *Link) HasNews() bool {
 	return l.lastSent.differs(l.currentBarrier(), pace, l.build.env.Plan.Graph.Options.MaxSkew > 0)
 }
 
-// differs reports whether now has more to say than that watermarks have risen by up to pace. If splits wait for
-// each other, they need every advance.
+// differs reports whether the barrier `now` differs from b by more than watermarks that have risen by up to pace. splitsWait is
+// set if max_skew makes splits wait for each other; then every advance of the watermarks that they compare counts.
 func (b *lastBarrier) differs(now exchange.Barrier, pace time.Duration, splitsWait bool) bool {
 	near := func(was, is int64) bool { return was <= is && is <= eventtime.Add(was, pace.Microseconds()) }
 	return !maps.Equal(b.SinkWatermarks, now.SinkWatermarks) || !slices.EqualFunc(b.Fronts, now.Fronts, func(was, is exchange.Front) bool {
@@ -65,7 +68,7 @@ func (b *lastBarrier) differs(now exchange.Barrier, pace time.Duration, splitsWa
 	})
 }
 
-// recordBarrier makes b the last barrier, and sets its flag Ticking.
+// recordBarrier stores b as the last barrier, and sets its flag Ticking if a watermark has moved within tickLag.
 func (l *Link) recordBarrier(b *exchange.Barrier) {
 	now := time.Now()
 	if l.lastSent.differs(*b, 0, false) {
@@ -85,8 +88,8 @@ func (l *Link) recordBarrier(b *exchange.Barrier) {
 	}
 }
 
-// Slack returns for how long, up to longest, watermarks can follow the clock without a result in this shard. It is
-// called after Barrier, while the tasks are paused.
+// Slack returns how long watermarks can follow the clock before a result is due in this shard, at most longest. It is called
+// after Barrier, while the tasks are paused.
 func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
 	slack := longest.Microseconds()
 	for n, st := range l.build.stages {
@@ -99,7 +102,8 @@ func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
 			continue
 		}
 		due := st.nextDue()
-		// An operator's own forecast is better: its rows can be later than those of its sources.
+		// Estimate from the windows only if the operator has no forecast, which would be better: an operator's rows can be
+		// later than its sources' rows.
 		if t := n.Op.Timing; t != nil && t.Reach != 0 && due <= watermark {
 			if watermark > eventtime.Add(l.newestAt(n), t.Reach+t.Lateness) {
 				continue
@@ -122,7 +126,7 @@ func (st *stage) nextDue() int64 {
 	return due
 }
 
-// newestAt returns an event time that no row has exceeded which an operator has taken.
+// newestAt returns an upper bound for the event times of the rows that an operator has received.
 func (l *Link) newestAt(n *dsl.Node) int64 {
 	if l.newest == nil {
 		return columnar.MaxTime

@@ -13,7 +13,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// inlet is where a hop arrives in this shard. It is empty for the sink of another shard.
+// inlet is the receiving end of a hop in this shard. A hop leads from a fragment to a keyed operator or to a sink in shard 0.
+// In other shards the inlet of such a sink is empty.
 type inlet struct {
 	sender *exchange.Sender // to the tasks of a keyed operator
 
@@ -21,7 +22,7 @@ type inlet struct {
 	decoder *exchange.Decoder // of the sink's rows
 }
 
-// openInlets builds the ends of all hops.
+// openInlets builds the receiving ends of all hops.
 func (l *Link) openInlets() error {
 	if l == nil {
 		return nil
@@ -57,21 +58,23 @@ func (b *Builder) loneSink(n *dsl.Node) (*sinkInput, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sink %s: %w", n.Name, err)
 	}
-	c.watermarkGauge.Set(columnar.MaxTime) // it holds nothing back
+	c.watermarkGauge.Set(columnar.MaxTime) // this chain holds no watermark back
 	return b.sink(c, n, g)
 }
 
-// receiver is the goroutine that reads what the shards have sent.
+// receiver is the goroutine that reads what all shards have sent to this shard through the shuffle topic, and passes it to the
+// inlets.
 type receiver struct {
 	*Link
 	ctx    context.Context
-	epoch  uint64           // whose messages it reads
-	fronts []exchange.Front // that the tasks have been given
+	epoch  uint64           // the epoch whose messages it reads
+	fronts []exchange.Front // by hop, the watermarks that the tasks have been sent
 	taken  []int64          // the epoch's rows, by hop
-	paused bool             // it holds the pause, for the steps of some shard
+	paused bool             // it holds the pause, because some shard has steps left
 }
 
-// run reads one epoch after the other until ctx ends, or the last was quiet in all shards.
+// run reads one epoch after the other, until ctx ends or all shards have sent exchange.Quiet in the same epoch, which ends the
+// layout.
 func (l *Link) run(ctx context.Context) error {
 	r := &receiver{Link: l, ctx: ctx, epoch: l.Epoch - 1, fronts: l.input.Fronts}
 	if l.Last == nil { // the first epoch of a layout has no input
@@ -92,7 +95,7 @@ func (l *Link) run(ctx context.Context) error {
 		heard.Offsets, heard.taken = offsets, r.taken
 		r.publish(heard)
 		if heard.All&exchange.Quiet != 0 {
-			return nil // what follows is of another layout
+			return nil // later messages belong to another layout
 		}
 	}
 }
@@ -103,7 +106,8 @@ func (r *receiver) publish(h *Heard) {
 	r.build.env.Wakeup.Notify()
 }
 
-// Begin implements shuffle.Handler. Another shard waits for this one to commit the epoch too, and so do its rows.
+// Begin implements shuffle.Handler. Another shard has committed the epoch, and waits for this shard. So Begin asks the
+// coordinator to end the epoch, and holds that shard's rows back until the epoch has committed here too.
 func (r *receiver) Begin(epoch uint64) error {
 	if epoch < r.Epoch {
 		return nil
@@ -150,7 +154,8 @@ func (in *inlet) write(a exchange.Arrival) error {
 	return in.sink.fails.flush()
 }
 
-// mergeBarriers sums up the barriers of an epoch, and passes on what they mean for the tasks and the splits.
+// mergeBarriers sums up the barriers that all shards have sent in an epoch, and passes their watermarks, truncations and flags
+// to the tasks and the splits.
 func (r *receiver) mergeBarriers(barriers [][]byte) (*Heard, error) {
 	sources := r.build.env.Plan.Sources
 	var tallies []exchange.Tally
@@ -204,7 +209,8 @@ func (r *receiver) truncate(all []exchange.TruncatedHop) error {
 	return nil
 }
 
-// advance sends the watermarks to the tasks, after raising those that have fallen.
+// advance sends each hop's watermark to the tasks. A watermark that has fallen, as after a shard's restart, is first raised to
+// its last value.
 func (r *receiver) advance(fronts []exchange.Front) error {
 	for hop, in := range r.inlets {
 		if fronts[hop] = fronts[hop].Ahead(r.fronts[hop]); in.sender == nil || fronts[hop] == r.fronts[hop] {

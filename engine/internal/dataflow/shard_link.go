@@ -15,7 +15,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Peers is what an execution is given if it is one of several shards.
+// Peers connects an execution with the other shards of a distributed pipeline. A layout is one division of the pipeline into
+// shards, for a range of epochs.
 type Peers struct {
 	Shard, Shards int
 	Placement     []int32 // the shard of each state partition
@@ -25,24 +26,24 @@ type Peers struct {
 	// Read is shuffle.Reader.Read, from the committed position.
 	Read func(ctx context.Context, epoch uint64, h shuffle.Handler) ([][]byte, shuffle.Offsets, error)
 
-	Epoch uint64 // the execution's first
-	// Last is what the last committed epoch has heard, or nil if it was not of this layout.
+	Epoch uint64 // the execution's first epoch
+	// Last is the input of the last committed epoch, or nil if that epoch belongs to another layout.
 	Last *Heard
 
-	// These are set if a version of another shape has begun the layout; see shard_refit.go.
+	// These are set if the layout was begun by a version of the pipeline that sends other columns; see shard_refit.go.
 	Refits map[plan.Input]*plan.Refit
 	Detour string // the remedy if a refit fails
 }
 
 // Heard sums up the input of an epoch: the barriers that all shards have sent in the epoch before.
 type Heard struct {
-	Any, All exchange.Flags
-	Fronts   []exchange.Front // by hop; the same in every shard
-	Offsets  shuffle.Offsets  // after that input
+	Any, All exchange.Flags   // the flags that any shard has set, and the flags that all have set
+	Fronts   []exchange.Front // by hop, the least watermark of all shards; the same in every shard
+	Offsets  shuffle.Offsets  // the position in the shuffle topic after that input
 
 	tallies []exchange.Tally                // of all shards
-	taken   []int64                         // rows, by hop
-	times   map[*dsl.Node]eventtime.Summary // of the other shards
+	taken   []int64                         // the rows received, by hop
+	times   map[*dsl.Node]eventtime.Summary // by source, the splits of the other shards
 }
 
 // Seen returns the least watermark of a source's splits in other shards, or MaxTime if none holds windows open.
@@ -53,16 +54,17 @@ func (h *Heard) Seen(source *dsl.Node) int64 {
 	return columnar.MinTime
 }
 
-// Link connects an execution with those of the other shards. Its chains write keyed rows to outlets, and
-// its tasks get the rows that all shards have written an epoch earlier.
+// Link connects an execution with the executions of the other shards. The chains write keyed rows to outlets, and the tasks
+// get, through inlets, the rows that all shards have written an epoch earlier. A hop is one such connection, from a fragment to
+// a keyed operator or a sink.
 //
 // Operators expect an epoch to be the difference of two whole tables, and all state partitions to end it at
 // one watermark. So shards do not run freely:
 //
 //  1. The tasks' input in epoch n is exactly what all shards have committed in epoch n-1.
-//  2. They have one sender for each hop. It sends the least watermark of all shards, after all rows.
-//  3. That watermark never falls, although the barriers of a shard that has restarted may. It is committed,
-//     and an execution begins with it.
+//  2. The tasks have one sender for each hop. It sends the least watermark of all shards, after all rows.
+//  3. That watermark never falls, although the watermarks in the barriers of a restarted shard may. It is committed, and an
+//     execution begins with it.
 //
 // The unexported methods accept a nil receiver, which has no other shards.
 type Link struct {
@@ -75,7 +77,7 @@ type Link struct {
 	splits  []*splitTask
 	sinks   sinkWatermarks
 	tallies atomic.Pointer[[]exchange.Tally] // of the other shards
-	seen    map[*dsl.Node]*atomic.Int64      // see joinedStreams
+	seen    map[*dsl.Node]*atomic.Int64      // by source, the least watermark in the other shards; see joinedStreams
 
 	// Heard delivers the input of the open epoch, once the tasks have been sent all of it.
 	Heard  chan *Heard
@@ -84,13 +86,13 @@ type Link struct {
 	heardIn, dueIn atomic.Uint64
 	overdueIn      atomic.Uint64 // the last epoch that another shard has committed
 
-	// The coordinator owns these.
-	open        uint64
-	input       *Heard              // of the open epoch, or the last
-	lastSent    lastBarrier         // its Fronts are nil before the first
-	newest      map[*dsl.Node]int64 // by source, a time that no row has exceeded which the tasks have taken; nil if unknown
+	// The coordinator owns these:
+	open        uint64              // the number of the open epoch
+	input       *Heard              // the input of the open epoch, or of the last epoch
+	lastSent    lastBarrier         // its Fronts are nil before the first barrier
+	newest      map[*dsl.Node]int64 // by source, an upper bound for the event times that the tasks have received; nil if unknown
 	truncations []*truncation
-	asOf        *inputTimes // of the open epoch, or the last
+	asOf        *inputTimes // the times of the open epoch, or of the last epoch
 }
 
 // truncation is a table's truncation that a split of this shard waits for.
@@ -134,8 +136,8 @@ func (l *Link) newOutlet(hop plan.Hop, g *gate) *exchange.Outlet {
 	return o
 }
 
-// hasReleased reports whether the tasks no longer wait for a source whose files have ended. What has been
-// appended to them since must wait for the next layout, or it could reach windows that have closed.
+// hasReleased reports whether the tasks no longer wait for a source whose files have ended. Rows that have been appended to
+// those files since must wait for the next layout, or they could reach windows that have closed.
 func (l *Link) hasReleased(f *plan.Fragment) bool {
 	if l == nil || !f.Head.Source.Bounded || f.Head.Source.Whole || len(f.Keyed) == 0 {
 		return false
@@ -143,7 +145,8 @@ func (l *Link) hasReleased(f *plan.Fragment) bool {
 	return l.input.Fronts[slices.Index(l.hops, plan.Hop{From: f, To: f.Keyed[0]})].Watermark == columnar.MaxTime
 }
 
-// seenElsewhere returns what stands for the other shards' splits of some sources among joinedStreams.
+// seenElsewhere returns, for each given source, the watermark that represents its splits in the other shards in a
+// joinedStreams.
 func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) {
 	for source, wanted := range sources {
 		if l != nil && wanted {
@@ -153,8 +156,8 @@ func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) 
 	return seen
 }
 
-// resume puts the tasks where the last committed epoch has left them, so that they finish their steps
-// before they take a row. Until the other shards are heard, no idle split moves.
+// resume restores the tasks' input watermarks from the last committed epoch, so that the tasks finish their steps before they
+// get a row. Until the other shards' barriers have arrived, no idle split advances.
 func (l *Link) resume(splits []*splitTask, sinks sinkWatermarks) {
 	if l == nil {
 		return
@@ -179,7 +182,7 @@ func (l *Link) resume(splits []*splitTask, sinks sinkWatermarks) {
 	}
 }
 
-// publishSummaries shows the splits where those of the other shards are.
+// publishSummaries shows this shard's splits how far the splits of the other shards have come.
 func (l *Link) publishSummaries(elsewhere map[*dsl.Node]eventtime.Summary) {
 	for source, t := range elsewhere {
 		l.seen[source].Store(t.Seen)
@@ -187,8 +190,8 @@ func (l *Link) publishSummaries(elsewhere map[*dsl.Node]eventtime.Summary) {
 	l.build.time.hear(elsewhere)
 }
 
-// tally returns a node's rows in the other shards, so that on_error.max_rate concerns the whole pipeline. It
-// returns false if they have not been heard yet.
+// tally returns how many rows a node has had and failed in the other shards, so that on_error.max_rate concerns the whole
+// pipeline. It returns false if their barriers have not arrived yet.
 func (l *Link) tally(n *dsl.Node) (sum exchange.Tally, known bool) {
 	if l == nil {
 		return sum, true
@@ -217,10 +220,10 @@ func (l *Link) due() bool { return l != nil && l.dueIn.Load() >= l.open }
 // overdue reports whether another shard has committed the open epoch.
 func (l *Link) overdue() bool { return l != nil && l.overdueIn.Load() >= l.open }
 
-// Accept takes what Heard has delivered, before EndBarrier.
+// Accept stores the input that the channel Heard has delivered. The coordinator calls it before EndBarrier.
 func (l *Link) Accept(input *Heard) { l.input = input }
 
-// passBarrier ends the tasks' epoch.
+// passBarrier sends the epoch's barrier to the tasks, and then to the receiver.
 func (l *Link) passBarrier(e *Epoch) {
 	if l == nil {
 		return
@@ -236,8 +239,8 @@ func (l *Link) passBarrier(e *Epoch) {
 	l.closed <- e
 }
 
-// Barrier returns what the shard tells the others after EndBarrier, and whether any of it is news to their
-// tasks. The caller adds its flags.
+// Barrier returns the barrier that this shard sends to all shards after EndBarrier, and whether it has anything new for their
+// tasks. The caller adds its own flags.
 func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	b = l.currentBarrier()
 	b.Tallies = append(b.Tallies, l.asOf.tallies(l.hops)...)
@@ -261,7 +264,7 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	return b, news
 }
 
-// currentBarrier returns a barrier with the watermarks that the chains had at their last ones.
+// currentBarrier returns a barrier with the watermarks that the chains had when they last passed a barrier.
 func (l *Link) currentBarrier() (b exchange.Barrier) {
 	b.Fronts = slices.Repeat([]exchange.Front{exchange.Complete}, len(l.hops))
 	for hop, outlets := range l.outlets {
@@ -302,8 +305,8 @@ func (l *Link) summarizeSplits() map[*dsl.Node]eventtime.Summary {
 	return all
 }
 
-// Balance returns the rows that the epoch has sent less those that it has taken, by hop. It is called once,
-// after EndBarrier.
+// Balance returns, by hop, the rows that the epoch has sent minus the rows that it has received. It is called once, after
+// EndBarrier.
 func (l *Link) Balance() []int64 {
 	balance := make([]int64, len(l.hops))
 	for hop := range balance {
@@ -315,9 +318,9 @@ func (l *Link) Balance() []int64 {
 	return balance
 }
 
-// askForTruncations returns the truncations that the open epoch's barrier asks for. The shards do so in the
-// next epoch, and this one hears in the epoch after that whether all have finished. If not, it asks again,
-// because a shard that restarts forgets what its steps were for.
+// askForTruncations returns the truncations that the open epoch's barrier asks for. The shards truncate in the next epoch, and
+// this shard learns in the epoch after that whether all have finished. If not, it asks again, because a shard that restarts
+// forgets what its steps were for.
 func (l *Link) askForTruncations() (asked []exchange.TruncatedHop) {
 	l.truncations = slices.DeleteFunc(l.truncations, func(t *truncation) bool {
 		switch {

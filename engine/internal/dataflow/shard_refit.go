@@ -15,8 +15,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// refitInputs makes a receiving sender take the rows of the version that has begun the layout. That concerns
-// the rows of at most two epochs, so nothing is kept from one message to the next.
+// When a new version of a distributed pipeline takes over, the shuffle topic can still hold rows with the old version's
+// columns. A refit converts those rows. It computes any missing column by reading the source's records again.
+
+// refitInputs makes an inlet's sender convert the rows that the old version has sent. That concerns the rows of at most two
+// epochs, so nothing is cached from one message to the next.
 func (l *Link) refitInputs(s *exchange.Sender) {
 	for i, edges := range s.Node.Inputs {
 		r := l.Refits[plan.Input{Node: s.Node, Index: i}]
@@ -89,7 +92,8 @@ func (l *Link) addMissing(r *plan.Refit, b *columnar.Batch) error {
 	return nil
 }
 
-// reread passes the records behind b along a refit's path, and hands their rows to take.
+// reread reads the source's records behind b again, runs them through the stateless operators of a refit's path, and passes the
+// resulting rows to take.
 func (l *Link) reread(r *plan.Refit, b *columnar.Batch, take func(*columnar.Batch) error) error {
 	var failure error
 	for _, e := range slices.Backward(r.Path[1:]) {
@@ -105,7 +109,7 @@ func (l *Link) reread(r *plan.Refit, b *columnar.Batch, take func(*columnar.Batc
 		take = func(b *columnar.Batch) error { return guard(e.From, func() error { return op.Process(0, b, out) }) }
 	}
 	ctx, source := l.build.ctx, r.Path[0].From
-	own, err := source.Source.New(l.build.env.Connector(source), plan.SourceColumns(source)) // the shard's may have the split open
+	own, err := source.Source.New(l.build.env.Connector(source), plan.SourceColumns(source)) // a new instance, since the shard's source may have the split open
 	if err != nil {
 		return err
 	}
@@ -168,11 +172,12 @@ func selectSent(b *columnar.Batch, sent map[int64]int, times []int64) *columnar.
 	return &again
 }
 
-// pathOutput is an operators.Output that passes on the rows of one port. All other readers have had theirs.
+// pathOutput is an operators.Output that passes on the rows of one port. It drops the rows of other ports, whose readers got
+// them when the records were first read.
 type pathOutput struct {
 	port    string
 	take    func(*columnar.Batch) error
-	failure *error // the first of a row
+	failure *error // receives the first error of a row
 }
 
 func (o pathOutput) Emit(b *columnar.Batch) error { return o.EmitTo(plan.MainPort, b) }

@@ -146,8 +146,8 @@ type sinkInput struct {
 	holdsTable   bool // see plan.Plan.HoldsTable
 
 	log         connectors.LogSink        // this chain's own instance
-	provisional connector.ProvisionalSink // log, if it is one
-	hashes      []uint64                  // for tagger, by row
+	provisional connector.ProvisionalSink // log, if it can mark records as provisional; otherwise nil
+	hashes      []uint64                  // by row, the hashes with which provisional marks the records
 	out         Writer
 	write       func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
@@ -171,12 +171,14 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	return s.send(b)
 }
 
-// marksProvisional reports whether the rows are provisional, and their records must say so.
+// marksProvisional reports whether the rows are provisional results of an end-of-input flush, and their records must be marked
+// so.
 func (s *sinkInput) marksProvisional() bool {
 	return s.provisional != nil && s.streamLedger != nil && s.streamLedger.Flushing() && s.node.Schema != dsl.ErrorSchema
 }
 
-// rowsToWrite returns the rows of b that the sink must write: not those that it got in an end-of-input flush.
+// rowsToWrite returns the rows of b that the sink must write. The ledger filters out the rows that the sink already got in an
+// end-of-input flush.
 func (s *sinkInput) rowsToWrite(b *columnar.Batch) (*columnar.Batch, error) {
 	switch {
 	case s.streamLedger != nil && b.Schema == dsl.ErrorSchema:
@@ -253,8 +255,8 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 	s.stats.RecordBytes.Add(s.out.TakeAppended())
 }
 
-// writeErrors writes error rows. One that is too large for the topic first loses its row, which the
-// record makes up for, and is then truncated.
+// writeErrors writes error rows. If one is too large for the topic, it is tried again without the column `row`, which the
+// column `raw` makes up for, and then with truncated fields.
 func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) error {
 	for _, shrink := range []func(*columnar.Batch, []int32) *columnar.Batch{withoutRow, shortErrors} {
 		var large []int32
@@ -279,13 +281,14 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 // reading and computing meanwhile.
 type gate struct {
 	ctx       context.Context // the execution's
-	prev      *Epoch          // nil: open
+	prev      *Epoch          // the epoch to wait for; nil if the gate is open
 	stopwatch *stopwatch.Task
 }
 
 // open reports whether pass would return immediately.
 func (g *gate) open() bool { return g.prev == nil || g.prev.committed() }
 
+// pass blocks until the previous epoch has committed. It fails if the execution ends first.
 func (g *gate) pass() error {
 	if g.prev == nil {
 		return nil

@@ -10,15 +10,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// forwarding is the part of a split's chain that leads to sinks which forward records; see internal/contract/connector/forward.go.
+// forwarding is the part of a split's chain that leads to sinks which forward the source's records, with their keys and
+// tombstones; see internal/contract/connector/forward.go.
 type forwarding struct {
 	sinks      []*forwardingInput
-	records    *connector.ForwardedRecords // of the read that is being pushed
-	tombstones []int32                     // those of its rows that have not failed
+	records    *connector.ForwardedRecords // the records of the read that is being pushed
+	tombstones []int32                     // the read's tombstones that have not failed
 }
 
-// forwardingInput collects the rows of one read for a sink. They arrive port by port, and the tombstones last, but
-// must be written in their partition's order.
+// forwardingInput collects the rows of one read for a sink that forwards. The rows arrive port by port, and the tombstones
+// last, but must be written in their partition's order.
 type forwardingInput struct {
 	sink   *sinkInput
 	edited *editedRows // nil if the sink has no format, so that all pushes of a read have the same columns
@@ -39,7 +40,7 @@ func (f *forwarding) input(s *sinkInput) consumer {
 	return in
 }
 
-// begin takes the records of a reader's last result, which columns has completed.
+// begin fetches the records of a reader's last read. It is called after columns.complete, which may have failed some of them.
 func (f *forwarding) begin(reader any, columns *recordColumns) {
 	f.records, f.tombstones = nil, f.tombstones[:0]
 	if r, ok := reader.(connector.ForwardingReader); ok {
@@ -103,7 +104,8 @@ func (in *forwardingInput) mergeEdits(read *columnar.Batch, tombstones []int32) 
 	})
 }
 
-// forwardRead follows the push of a read's rows. It adds the tombstones, and writes the records.
+// forwardRead is called after a read's rows have passed the chain. It pushes the tombstones, and then writes the collected
+// records.
 func (c *chain) forwardRead(b *columnar.Batch) error {
 	f := &c.forwarding
 	if len(f.tombstones) > 0 {
@@ -119,7 +121,7 @@ func (c *chain) forwardRead(b *columnar.Batch) error {
 	return nil
 }
 
-// pushTombstones passes tombstones to those readers of a port that lead to a sink which forwards.
+// pushTombstones passes tombstones to each reader of a port that leads to a sink which forwards.
 func (c *chain) pushTombstones(from plan.Port, b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
@@ -135,6 +137,7 @@ func (c *chain) pushTombstones(from plan.Port, b *columnar.Batch) error {
 	return nil
 }
 
+// giveTombstones passes tombstones to a sink, or past a stateless operator to its ports.
 func (c *chain) giveTombstones(n *dsl.Node, b *columnar.Batch) error {
 	for _, in := range c.forwarding.sinks {
 		if in.sink.node == n {

@@ -13,14 +13,15 @@ import (
 
 var errTwoValues = errors.New("the record reaches the sink on several branches, with different values; let a split choose one branch, or give each branch its own topic")
 
-// editedRows collects the rows of one read for a sink that encodes them. Each branch has its own columns, which are
-// valid only during the push, so the rows are copied and later put back in their places.
+// editedRows collects the rows of one read for a forwarding sink that has a format, and so encodes the rows anew. Each branch
+// of the pipeline has its own columns, which are valid only during the push. So the rows are copied, and later put back in the
+// read's order.
 type editedRows struct {
 	schema *columnar.Schema
 	pushed []*columnar.Buffer // by column, in the order of arrival
 	rows   []int32            // the row of the read that each pushed value belongs to
 
-	// These are reused by merge.
+	// Buffers that merge reuses:
 	first   []int32 // by row of the read: its first place in pushed, or the place of a null
 	places  []int32 // a copy of first for one column
 	repeats []int32 // the places of rows that had arrived before
@@ -94,8 +95,8 @@ func (e *editedRows) equal(column *columnar.Buffer, i, j int32) bool {
 	return bytes.Equal(e.a, e.b)
 }
 
-// tombstonesBehind returns tombstones with the columns of a port of an operator that is no operator.TombstoneSelector.
-// The columns that the operator computes are null.
+// tombstonesBehind returns the tombstones b with the columns of one of n's ports, for an operator that does not implement
+// operator.TombstoneSelector. The columns that the operator computes are null.
 func tombstonesBehind(n *dsl.Node, port string, b *columnar.Batch) *columnar.Batch {
 	if n.Op.PassesThrough {
 		return b

@@ -13,11 +13,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// SideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
-// to write to that sink while the tasks are paused.
+// SideChain is a chain from a table to one of its sinks that bypasses every other reader. The coordinator uses it to write to
+// that sink while the tasks are paused.
 type SideChain struct {
 	*chain
-	first, last *port // of the path
+	first, last *port // the ends of the path from the table to the sink
 	sink        *sinkInput
 }
 
@@ -44,8 +44,8 @@ func (b *Builder) FlushSideChains() error {
 	return nil
 }
 
-// Carry gives a tag to the batches that the side chain writes to a topic. The caller's epochs must write nothing else
-// there, since a batch has one tag for all its rows.
+// Carry sets the watermark header of the batches that the side chain writes to a topic. The caller's epochs must write nothing
+// else to that topic, since a record batch has one header for all its rows.
 func (c *SideChain) Carry(header sinkwatermark.HeaderValue) {
 	if sink, able := c.sink.log.(connector.WatermarkSink); able {
 		sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return header, true })
@@ -55,7 +55,7 @@ func (c *SideChain) Carry(header sinkwatermark.HeaderValue) {
 // Push sends rows of the table along the path.
 func (c *SideChain) Push(b *columnar.Batch) error { return c.first.Push(b) }
 
-// Write sends changes straight to the sink, past its ledger.
+// Write sends changes straight to the sink, bypassing the path and the sink's ledger.
 func (c *SideChain) Write(b *columnar.Batch) error {
 	defer c.sink.timer.Enter().Resume()
 	if err := c.sink.send(b); err != nil {
@@ -64,8 +64,8 @@ func (c *SideChain) Write(b *columnar.Batch) error {
 	return c.fails.flush()
 }
 
-// newChained creates an operator for a chain. One that regroups is in a chain only on a side chain,
-// where each key passes once, so nothing is left for it to do.
+// newChained creates an operator for a chain. A keyed operator that only regroups is part of a chain only in a side chain. Each
+// key passes there once, so passOn can replace the operator.
 func newChained(n *dsl.Node) (operators.Operator, error) {
 	if n.Op.Regroups {
 		return passOn{}, nil
@@ -100,16 +100,17 @@ func (ex *Execution) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
 	}
 }
 
-// keyDeleter sends a table's rows along a side chain, and deletes the keys of those that do not arrive.
+// keyDeleter sends a table's rows along a side chain, and deletes from the sink the key of each row that does not arrive there,
+// because it is filtered out or fails.
 type keyDeleter struct {
 	side              *SideChain
 	tableKey, sinkKey []int
 	keys              tablerows.Encoder
-	arrived           map[string]bool // of the batch that is being pushed
+	arrived           map[string]bool // the keys that the sink has accepted, of the batch that is being pushed
 	deletes           *tablerows.Builder
 }
 
-// Deleting returns a function like push that also deletes the keys of the rows that do not arrive.
+// Deleting returns a function like Push that also deletes the keys of the rows that do not arrive at the sink.
 func (c *SideChain) Deleting() func(*columnar.Batch) error {
 	sink := c.sink.node
 	table := plan.PathTo(sink.Inputs[0][0]).Origin
@@ -154,8 +155,8 @@ type consumerFunc func(*columnar.Batch) error
 
 func (f consumerFunc) Push(b *columnar.Batch) error { return f(b) }
 
-// Divert passes the rows that reach the end of the path to take. It returns the way into the sink that they
-// would have taken.
+// Divert passes the rows that reach the end of the path to take, instead of the sink. It returns the function that pushes rows
+// to the sink.
 func (c *SideChain) Divert(take func(*columnar.Batch) error) (push func(*columnar.Batch) error) {
 	c.last.outs = []consumer{consumerFunc(take)}
 	return c.sink.Push

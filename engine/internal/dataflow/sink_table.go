@@ -15,7 +15,7 @@ import (
 // tableRows converts a table's inserts and retractions into upserts and deletes for a sink.
 type tableRows struct {
 	key    []int            // columns of the table's key
-	order  []int            // all columns, those of the key last
+	order  []int            // all columns, with the key's columns last
 	schema *columnar.Schema // with the column `change`; nil if the sink replaces rows itself
 
 	versions bool // see plan.Plan.WritesVersions
@@ -52,8 +52,8 @@ func (t *tableRows) isUpdate(b *columnar.Batch, old, now int32) bool {
 	return b.Back[old] && !b.Back[now] && (!t.versions || b.EventTime == nil || b.EventTime[old] == b.EventTime[now])
 }
 
-// withoutUnchanged drops each update that leaves its row as it was, as one of a column that the sink does not get.
-// It compares a column at a time, since most updates differ in the first.
+// withoutUnchanged drops each update that leaves its row as it was, such as an update of a column that the sink does not get.
+// It compares a column at a time, since most updates differ in the first column.
 func (t *tableRows) withoutUnchanged(b *columnar.Batch) *columnar.Batch {
 	if t == nil || b.Back == nil {
 		return b

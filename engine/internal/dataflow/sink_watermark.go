@@ -13,15 +13,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// sinkWatermark is the least watermark of all chains, in all shards, that write a topic. Package eventtime has the readers' side.
+// sinkWatermark is the least watermark of all chains, in all shards, that write a topic. It reaches downstream pipelines in the
+// watermark headers of record batches, and with each commit. eventtime's split_upstream.go has the readers' side.
 //
-// A chain's watermark rises only after its rows were appended, and another shard's is that of a committed epoch. So
-// no row that is behind it can follow in the topic, unless that row was out of order in its own split.
+// A chain's watermark rises only after its rows were appended, and another shard's watermark comes from a committed epoch. So
+// no row that is behind the sinkWatermark can follow in the topic, unless that row was out of order in its own split.
 type sinkWatermark struct {
 	sinks     []*dsl.Node
 	inputs    []*sinkInput
-	template  sinkwatermark.HeaderValue // what the plan tells
-	elsewhere atomic.Int64              // that of the other shards
+	template  sinkwatermark.HeaderValue // the parts of the header that do not change
+	elsewhere atomic.Int64              // the least watermark of the other shards
 	newest    int64                     // no row of an earlier execution is later
 
 	keepsOrder bool // see plan.Plan.KeepsSplitOrder
@@ -31,17 +32,17 @@ type sinkWatermark struct {
 // sinkProgress is one chain's part of a sinkWatermark.
 type sinkProgress struct {
 	chain      *chain
-	carries    bool
-	unshuffled bool         // readers take the watermark of its open batches from their rows
-	newest     atomic.Int64 // the highest event time that it has written
+	carries    bool         // the sink writes watermark headers
+	unshuffled bool         // readers derive the watermark of its open batches from the rows' times
+	newest     atomic.Int64 // the highest event time that the chain has written
 
-	skipsReported int64 // the count of operator.VersionEmitter.SkippedVersions at the last tag
+	skipsReported int64 // operator.VersionEmitter.SkippedVersions when a header last reported skips
 }
 
-// sinkWatermarks holds those of an execution.
+// sinkWatermarks holds the sinkWatermark of each topic that an execution writes.
 type sinkWatermarks map[sinkwatermark.Target]*sinkWatermark
 
-// carryWatermarks makes the sinks of all tasks tag their batches.
+// carryWatermarks makes the topic sinks of all chains write watermark headers.
 func (ex *Execution) carryWatermarks() {
 	env := &ex.build.env
 	ex.sinkWatermarks = sinkWatermarks{}
@@ -68,7 +69,8 @@ func (ex *Execution) carryWatermarks() {
 	}
 }
 
-// addRewindHeaders gives a sink without a watermark tags all the same, if they must warn new readers of outdated records.
+// addRewindHeaders makes a sink without a watermark write headers anyway, if they must warn new readers that a rewind has
+// outdated records.
 func (ex *Execution) addRewindHeaders(n *dsl.Node) {
 	env := &ex.build.env
 	stamp := env.RewindStamp(n)
@@ -105,8 +107,9 @@ func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 
 func (w *sinkWatermark) isTable() bool { return w.template.Order.Flags&sinkwatermark.Table != 0 }
 
-// nextHeader is the connector.NextTag of one chain. Rows that are in order tell a reader all by themselves, so a plain copy
-// keeps its records as they are. But with on_silence: wait, readers also need the watermark of the rows that are dropped.
+// nextHeader is the connector.NextHeader of one chain. A reader can derive the watermark from rows that are in order, so a
+// plain copy writes no header and leaves its records as they are. But with on_silence: wait, readers also need the watermark of
+// the rows that the pipeline drops.
 func (w *sinkWatermark) nextHeader(in *sinkInput, apart bool) (sinkwatermark.HeaderValue, bool) {
 	header := w.template
 	in.unshuffled = w.keepsOrder && (w.oneSplit || apart) && !in.chain.shuffled
@@ -124,7 +127,7 @@ func (w *sinkWatermark) nextHeader(in *sinkInput, apart bool) (sinkwatermark.Hea
 		header.Order.Flags |= sinkwatermark.SkippedVersions
 	}
 	reached := (*chain).currentWatermark
-	if w.isTable() { // its changes wait for the barrier, but its watermark does not
+	if w.isTable() { // a table's changes wait for the barrier, but its watermark does not
 		reached = (*chain).barrierWatermark
 	}
 	header.Watermark = min(w.local(reached), w.elsewhere.Load())
@@ -143,7 +146,7 @@ func (w *sinkWatermark) disorder() int64 {
 	return least
 }
 
-// local returns the least watermark of this shard's chains, plus the writer's out_of_order.
+// local returns the least watermark of this shard's chains, plus this pipeline's out_of_order.
 func (w *sinkWatermark) local(of func(*chain) int64) int64 {
 	least := columnar.MaxTime
 	for _, in := range w.inputs {
@@ -154,10 +157,12 @@ func (w *sinkWatermark) local(of func(*chain) int64) int64 {
 
 func (c *chain) currentWatermark() int64 { return monitor.Holding([]*monitor.Gauge{c.watermarkGauge}) }
 
-// barrierWatermark returns what an epoch can commit. A split reads on meanwhile, but an abort takes that back.
+// barrierWatermark returns the chain's watermark at its last barrier, which is what an epoch can commit. A split continues to
+// read meanwhile, but an abort would undo that.
 func (c *chain) barrierWatermark() int64 { return c.lastBarrier.Load() }
 
-// beforeWrite ends the open batches when a split's rows begin to be shuffled: a batch has one tag for all its rows.
+// beforeWrite ends the open record batches when a split's rows begin to be shuffled, since a batch has one watermark header for
+// all its rows.
 func (s *sinkInput) beforeWrite() error {
 	if !s.unshuffled || !s.chain.shuffled {
 		return nil
@@ -166,7 +171,7 @@ func (s *sinkInput) beforeWrite() error {
 	return s.out.Flush()
 }
 
-// recordNewest notes the rows of a sink that carries its watermark.
+// recordNewest tracks the highest event time that was written, if the sink writes watermark headers.
 func (p *sinkProgress) recordNewest(b *columnar.Batch) {
 	if p.carries && len(b.EventTime) > 0 {
 		p.newest.Store(max(p.newest.Load(), slices.Max(b.EventTime)))
@@ -182,7 +187,8 @@ func (all sinkWatermarks) ofShard() map[sinkwatermark.Target]int64 {
 	return watermarks
 }
 
-// hear takes the barriers of the other shards. One of an earlier release names no watermark, and holds nothing back.
+// hear stores the sink watermarks from the other shards' barriers. A barrier from an earlier release has no such watermark, and
+// holds nothing back.
 func (all sinkWatermarks) hear(others []exchange.Barrier) {
 	for target, w := range all {
 		least := columnar.MaxTime
@@ -195,7 +201,7 @@ func (all sinkWatermarks) hear(others []exchange.Barrier) {
 	}
 }
 
-// reportSinkWatermarks completes acks. Shard 0 commits them for all.
+// reportSinkWatermarks sets acks.SinkWatermarks and acks.ReleasesReaders. Shard 0 commits the watermarks for all shards.
 func (ex *Execution) reportSinkWatermarks(acks *Acks) {
 	if ex.build.env.Shard != 0 || ex.build.env.SinkWatermarks == nil {
 		return
@@ -211,8 +217,9 @@ func (ex *Execution) reportSinkWatermarks(acks *Acks) {
 	acks.ReleasesReaders = acks.ReleasesReaders || len(committed) > len(ex.sinkWatermarks)
 }
 
-// awaitedUpTo returns how far readers may wait for the watermark: to a time that no tagged row exceeds. If only input moves
-// the watermark, they follow it all the way, and its commits end with the input.
+// awaitedUpTo returns the time up to which readers may wait for the watermark: the highest event time that a row with a
+// watermark header can have. If only input moves the watermark, it returns MaxTime: readers then follow the watermark all the
+// way, and its commits end with the input.
 func (w *sinkWatermark) awaitedUpTo() int64 {
 	if w.template.Order.Flags&sinkwatermark.ByRows != 0 {
 		return columnar.MaxTime

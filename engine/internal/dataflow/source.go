@@ -22,75 +22,75 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitTask reads one split of a source and runs its chain. The member of a changefeed has no reader: its
-// feedTask hands it each read.
+// splitTask reads one split of a source and runs its chain. Its readLoop calls it, on the "read goroutine". The member of a
+// changefeed has no reader: its feedTask hands it each read. A sharedTask reuses one splitTask for several splits.
 type splitTask struct {
-	node         *dsl.Node
+	// Settings, and what the task shares with the execution. They are set before Run, so any goroutine can read them.
+	node               *dsl.Node
+	loop               *readLoop
+	shared             *sharedTask // nil unless the task reads several splits in turn
+	stats              *monitor.Node
+	warn               func(source, text string)
+	wakeup             wait.Signal // wakes the coordinator
+	pause              *pause
+	throttle           *pause
+	arrival            *arrivalClock
+	epochFull          func() bool
+	siblings           int  // how many tasks read the source, including this task
+	bounded            bool // all sources of the pipeline are bounded
+	distributed        bool // the pipeline runs in several shards
+	acknowledges       bool // the source may keep rows until it learns of their commit
+	neverWaits         bool // it skips watermark alignment, which would stall the other members of its changefeed
+	backfilling        bool // the watermark must stop at time.final: what a higher watermark closed would be discarded
+	keepsWatermark     bool // see plan.Plan.KeepsOwnWatermarks
+	detachedFromSource bool // keyed tasks no longer wait for the source, so it must read nothing; see Link.hasReleased
+
+	// Reading and delivering rows. The read goroutine owns these.
 	split        connectors.Split
 	reader       connectors.Reader
 	originals    connectors.OriginalReader // may be nil
-	loop         *readLoop
+	pending      *connectors.Read          // read, but not delivered yet, as while the split is too far ahead
+	awaits       []*lookup                 // the lookups whose tables must be loaded before it reads
+	checks       *upstreamChecks           // nil if no upstream pipeline can have written its records
+	record       *recordColumns            // nil: all columns are the source's own
+	redriveQueue redriveQueue              // see failure_redrive.go
+	droppedKeys  []outputs.TopicWarning    // see warnOfDroppedKeys
 	chain        *chain
-	gate         *gate
-	time         splitTime
-	stats        *monitor.Node
-	wakeup       wait.Signal
-	pause        *pause
-	throttle     *pause
-	input        *epochInput
-	siblings     int             // the tasks that read its source, itself included
-	awaits       []*lookup       // it reads nothing before their tables are loaded
-	neverWaits   bool            // for its turn: other members of its changefeed would wait with it
-	acknowledges bool            // its source may keep rows until it hears of their commit
-	bounded      bool            // the pipeline is
-	checks       *upstreamChecks // nil if no pipeline can have written its records
-	warn         func(source, text string)
-	droppedKeys  []outputs.TopicWarning // see warnOfDroppedKeys
 
-	record    *recordColumns // nil: all columns are the source's own
-	assigner  *timeAssigner  // nil: the source declares none
-	arrival   *arrivalClock
-	asOf      splitAsOf
+	// Event time. The read goroutine owns these, except for the atomic fields of time and asOf, and time.streamsAt.
+	assigner  *timeAssigner // nil if the source declares no event time
+	time      splitTime
 	timeIndex *timeIndexBuilder // nil: the split has no event-time index
+	asOf      splitAsOf         // how far now() may advance; see task_clock_unread_input.go
+	file      successor         // when a newer file takes over; see source_superseded_files.go
+	released  bool              // MaxTime was sent
 
-	redriveQueue redriveQueue // see failure_redrive.go
-	file         successor
-	shared       *sharedTask // nil unless it reads several splits in turn
+	// The open epoch, and what the next barrier reports. The read goroutine owns these.
+	gate      *gate
+	input     *epochInput       // counts what all splits have read in the epoch
+	position  []byte            // after the last delivered read
+	rows      int64             // delivered since the last barrier
+	marks     map[string][]byte // changed since the last barrier
+	readUpTo  time.Time         // see lag.Progress.Time
+	committed []byte            // position to confirm to the reader, once the gate is open
 
-	// Since the last barrier:
-	position  []byte
-	rows      int64
-	marks     map[string][]byte
-	committed []byte // position to confirm to the reader, once the gate is open
-
-	pending  *connectors.Read // read, but not delivered while the split is too far ahead
-	readUpTo time.Time        // see lag.Progress.Time
-
-	// See source_transactions.go.
-	partial      bool // position lies within a transaction
-	barrierWaits bool // a barrier waits for its end
-	epochFull    func() bool
-	truncation   *exchange.Truncation // of pending
+	// Input that a barrier should not cut; see source_transactions.go and source_whole_file.go. The read goroutine owns these.
+	partial      bool                 // position lies within a transaction
+	barrierWaits bool                 // a barrier waits for the end of that transaction
+	truncation   *exchange.Truncation // the truncation that pending asks for, once it has begun
 	truncatedAt  eventtime.Truncation
+	reading      wholeReading
 
-	// See shard_link.go.
-	distributed        bool // the pipeline is
-	detachedFromSource bool // the tasks were released from its source, so it must read nothing
-	reading            wholeReading
-
-	released       bool // MaxTime was sent
-	backfilling    bool // its watermark must stop at time.final: what a higher watermark closed would be discarded
-	keepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
-
+	// Signals. The read goroutine writes these, and the coordinator reads them to decide when to end the epoch.
 	dirty      atomic.Bool // something was read since the last barrier
 	requested  atomic.Bool // see requestBarrier
-	drained    atomic.Bool // it has nothing to add to the open epoch
-	caughtUp   atomic.Bool // nor does it have a backlog
+	drained    atomic.Bool // the split has nothing to add to the open epoch
+	caughtUp   atomic.Bool // the split has no backlog
 	ended      atomic.Bool // a bounded split was read to its end
 	releasable atomic.Bool // downstream tasks need not wait for it once it has ended
 }
 
-// setReader makes the task read a split. A second reader of it lives until ctx ends.
+// setReader makes the task read a split. A second reader that max_ahead opens for the split lives until ctx ends.
 func (s *splitTask) setReader(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
 	s.split, s.reader = split, reader
 	s.originals, _ = reader.(connectors.OriginalReader)
@@ -143,7 +143,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	return s.deliverPending(ctx, readCtx)
 }
 
-// fetch reads into pending unless that is set, and reports whether the split has ended instead.
+// fetch reads into pending, unless a read is pending already. It reports whether the split has ended instead.
 func (s *splitTask) fetch(ctx, readCtx context.Context) (ended bool, err error) {
 	if s.pending != nil {
 		return false, nil
@@ -211,7 +211,8 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	return nil
 }
 
-// awaitTurn blocks until the split may deliver a batch. It returns false if ctx ends first.
+// awaitTurn blocks until watermark alignment lets the split deliver a batch; see eventtime's sources_alignment.go. It returns
+// false if ctx ends first.
 func (s *splitTask) awaitTurn(ctx context.Context) bool {
 	if s.time.askForTurn(s.outputWatermark()) {
 		return true
@@ -260,7 +261,7 @@ func (s *splitTask) measure(rd *connectors.Read) {
 	}
 }
 
-// end stops reading a bounded split. Its watermark stays what it is.
+// end stops reading a bounded split. Unless the split is releasable, its last watermark keeps holding windows open.
 func (s *splitTask) end() error {
 	if s.time.End(s.time.final) {
 		if err := s.sendWatermark(); err != nil {
@@ -297,8 +298,8 @@ func (s *splitTask) releaseIfEnded() error {
 	return s.release()
 }
 
-// release sends MaxTime, so that no task waits for the split any longer. A Whole table does so
-// after its first reading: its rows apply as soon as they are read, regardless of event time.
+// release sends MaxTime, so that no task waits for the split any longer. A table that is always read in full (Whole) is
+// released after its first reading: its rows apply as soon as they are read, regardless of event time.
 func (s *splitTask) release() error {
 	if s.released {
 		return nil
@@ -381,7 +382,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if s.node.Source.Whole && rd.AtEnd {
 		return s.release()
 	}
-	if rows > 0 && s.assigner == nil || !rd.AtEnd && rows+len(rd.Errors) > 0 { // rows with an event time have woken it
+	if rows > 0 && s.assigner == nil || !rd.AtEnd && rows+len(rd.Errors) > 0 { // rows with an event time have already woken the split
 		s.time.Wake()
 	}
 	s.endRead(rd.AtEnd)

@@ -15,27 +15,28 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// feedTask reads a changefeed, and runs the chains of all its members.
+// feedTask reads a changefeed: one stream with the changes of several tables of a database. Each table is a source, called a
+// member, and has a splitTask without a reader. The feedTask's goroutine runs the chains of all members.
 //
 //  1. All members deliver a read before any answers a barrier. So an epoch cuts all tables at one place.
-//  2. No member waits for a lookup's table or for other splits, unless it is the only one. What it waits
-//     for could be behind it in the same stream.
-//  3. A failure can leave a table half truncated, at a position between transactions. So the changefeed
-//     counts as partial until it has read a change, or knows that there is none.
+//  2. No member waits for a lookup's table or for other splits, unless it is the only member. The rows that it would wait for
+//     could be behind it in the same stream.
+//  3. A failure can leave a table half truncated, at a position between transactions. So a new execution counts as partial
+//     (within a transaction) until it has read a change, or knows that there is none.
 type feedTask struct {
 	reader  connectors.ChangefeedReader
 	members []*splitTask
-	order   []int // of delivery: tables first, so that few rows wait for them in a join
+	order   []int // indexes of members in the order of delivery: tables first, so that few rows wait in a join
 	whole   *wholeEpochs
 	memory  func() (used, limit int64)
 
 	pending *connectors.ChangefeedRead
-	reads   []connectors.Read // of pending, by member
+	reads   []connectors.Read // the parts of pending, by member
 
-	resumed bool // see rule 3
-	partial bool
-	changed bool // since the last barrier
-	cut     bool // it has been partial since a barrier
+	resumed bool // it has read a change, or knows that there is none; see rule 3
+	partial bool // its position lies within a transaction
+	changed bool // it has delivered changes since the last barrier
+	cut     bool // a barrier has already cut the transaction that it is in
 }
 
 // memberOriginals is the connectors.OriginalReader of a member.
@@ -95,7 +96,7 @@ func (f *feedTask) failure(err error) error {
 	return fmt.Errorf("source %s: %w", strings.Join(names, ", "), err)
 }
 
-// each calls do for one member after another, and charges the time to that member.
+// each calls do for one member after another, and charges the time of each call to that member.
 func (f *feedTask) each(do func(i int, m *splitTask) error) error {
 	for _, i := range f.order {
 		m := f.members[i]
@@ -138,7 +139,7 @@ func (f *feedTask) step(ctx, readCtx context.Context) error {
 	return f.deliver(ctx, readCtx)
 }
 
-// confirm tells the reader of the last epoch's positions, once that has committed.
+// confirm passes the last epoch's positions to the reader, once that epoch has committed.
 func (f *feedTask) confirm(ctx context.Context) error {
 	if slices.ContainsFunc(f.members, func(m *splitTask) bool { return m.committed == nil || !m.gate.open() }) {
 		return nil
@@ -169,7 +170,7 @@ func (f *feedTask) awaitUnpaused(ctx context.Context) bool {
 	return first.awaitUnpaused(ctx)
 }
 
-// awaitWholeEpoch waits for a whole epoch, or until ctx ends.
+// awaitWholeEpoch stops reading until an epoch is whole (see wholeEpochs), or ctx ends.
 func (f *feedTask) awaitWholeEpoch(ctx context.Context) {
 	f.askForBarrier()
 	select {
@@ -189,9 +190,9 @@ func (f *feedTask) askForBarrier() {
 	f.members[0].wakeup.Notify()
 }
 
-// read sets pending, unless readCtx ends first.
+// read reads once into pending, unless readCtx ends first.
 func (f *feedTask) read(ctx, readCtx context.Context) error {
-	watch := f.members[0].chain.stopwatch // the work of decoding cannot be divided
+	watch := f.members[0].chain.stopwatch // decoding cannot be divided among the members, so the first is charged
 	watch.Set(stopwatch.Reading)
 	rd, err := f.reader.Read(readCtx)
 	switch {
@@ -234,7 +235,7 @@ func (f *feedTask) truncate(ctx context.Context) (done bool, err error) {
 		if err := m.beginTruncation(&f.reads[i]); err != nil {
 			return false, err
 		}
-		if m.distributed { // other shards hear of it only with a barrier
+		if m.distributed { // other shards learn of the truncation only with a barrier
 			f.cut = true
 			f.askForBarrier()
 		}
@@ -275,7 +276,9 @@ func (f *feedTask) followStreams() error {
 	return f.each(func(_ int, m *splitTask) error { return m.followStreams() })
 }
 
-// finishTransaction reads to the end of the transaction that a barrier would cut, unless an earlier one has cut it.
+// finishTransaction reads to the end of the transaction that a barrier would cut, unless an earlier barrier has cut it. It
+// gives up after one second (transactionWait), when state has grown by an eighth of its memory limit, or when the epoch is
+// full.
 func (f *feedTask) finishTransaction(ctx context.Context) error {
 	if !f.partial || f.cut {
 		return nil

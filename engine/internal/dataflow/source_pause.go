@@ -14,16 +14,17 @@ import (
 // StopReading pauses all splits for good.
 func (ex *Execution) StopReading() { ex.build.pause.change(ex.readsNoMore.Swap(true), true) }
 
-// Suspend pauses all splits for as long as the pipeline is paused, or lets them continue. Steps go on.
+// Suspend pauses all splits while the user has paused the pipeline, or lets them continue. Tasks continue their steps.
 func (ex *Execution) Suspend(on bool) { ex.build.pause.change(ex.build.pause.suspended.Swap(on), on) }
 
 // Paused reports whether the splits are paused, so that the epoch has no rows to wait for.
 func (ex *Execution) Paused() bool { return ex.build.pause.held() != nil }
 
-// pause keeps the splits of an execution from reading while anything holds it.
+// pause keeps the splits of an execution from reading while anything holds it: a task or a shard with steps left, StopReading
+// or Suspend. A second pause, the throttle, is held while an outbox is full. It is safe for concurrent use.
 type pause struct {
-	wakeup wait.Signal // of the coordinator, or nil
-	over   atomic.Pointer[chan struct{}]
+	wakeup wait.Signal                   // wakes the coordinator when the pause begins; can be nil
+	over   atomic.Pointer[chan struct{}] // closed when the pause ends; nil while nothing holds it
 	// suspended is set while Execution.Suspend is one of the holders.
 	suspended atomic.Bool
 
@@ -49,7 +50,7 @@ func (p *pause) release() {
 	}
 }
 
-// change holds or releases the pause, for a party that has held it or not.
+// change holds or releases the pause for one holder. held is the holder's present state, and hold its new state.
 func (p *pause) change(held, hold bool) {
 	switch {
 	case hold == held:
@@ -76,7 +77,7 @@ func (s *splitTask) awaitUnpaused(ctx context.Context) bool {
 	if over == nil {
 		return true
 	}
-	if s.pause.suspended.Load() { // as after a restart, it is idle only once it has found nothing for long enough
+	if s.pause.suspended.Load() { // as after a restart, the split must wait for event_time.idle again
 		s.endIdleness()
 	}
 	s.chain.stopwatch.Set(stopwatch.Blocked)

@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// sourceTask is what one goroutine reads: a split, or a changefeed.
+// sourceTask is the work of one reading goroutine: a splitTask, a sharedTask or a feedTask.
 type sourceTask interface {
 	// begin is called before the first step.
 	begin() error
 	// step reads once. readCtx also ends with a barrier.
 	step(ctx, readCtx context.Context) error
-	// followStreams is called after interruptRead.
+	// followStreams lets a quiet table follow its streams. It is called after interruptRead.
 	followStreams() error
 	// finishTransaction and then endEpoch answer a barrier.
 	finishTransaction(ctx context.Context) error

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// recordColumns adds columns computed from record metadata to a split's rows. Unused ones are
-// null, and so is the column for the event time until eventTime fills it.
+// recordColumns adds columns computed from record metadata to a split's rows. A column that nothing reads is null, and so is
+// the column for the event time until timeAssigner fills it.
 type recordColumns struct {
 	schema *columnar.Schema // including the added columns
 	want   []int            // index in parts of each column of Read.Record
@@ -21,7 +21,7 @@ type recordColumns struct {
 	evals  []*expr.Eval         // by column; nil if unused
 	nulls  []*columnar.Constant // by column; set if unused
 	cols   []arrow.Array
-	lost   []bool
+	lost   []bool // by row, whether an expression has failed; empty if none has
 	sel    []int32
 }
 

@@ -20,21 +20,23 @@ import (
 )
 
 const (
-	// keepOpen is how long a quiet split keeps its reader while no other waits.
+	// keepOpen is how long a quiet split keeps its reader while no other split waits: five seconds.
 	keepOpen = 5 * time.Second
-	// maxHeld is how many readers of waiting splits a task keeps open while it alternates between them.
-	// A compressed file would have to be read again from its start.
+	// maxHeld is how many readers of waiting splits a task keeps open while it alternates between them: seven. A compressed
+	// file that was closed would have to be read again from its start.
 	maxHeld = 7
-	// turnRows is how many rows any other split reads before it gives way. They pay for opening it again.
+	// turnRows is how many rows a split reads before it is closed for a split that is behind, if its reader cannot be kept
+	// open. Those 1024 rows make up for the cost of opening it again.
 	turnRows = 1024
-	// turnTime is how long a split that may never end keeps others waiting.
+	// turnTime is how long a split that may never end keeps other splits waiting: one second.
 	turnTime = time.Second
 )
 
-// maxTasks is how many tasks read a connector.SharingSource.
+// maxTasks is how many tasks read a connector.SharingSource: 32, or one for each processor if that is more.
 var maxTasks = max(32, runtime.GOMAXPROCS(0))
 
-// sharedTask reads several splits of a source in turn, through one splitTask and its chain.
+// sharedTask reads several splits of a source in turn, through one splitTask and its chain. It is used if a source has more
+// than maxTasks splits, such as a folder with many files.
 //
 //  1. Each split keeps its own position and watermark, so the same rows are late as if it had its own task.
 //  2. The chain's watermark is the least of all its splits, open or not. It never falls, since no split changes its task.
@@ -49,15 +51,15 @@ type sharedTask struct {
 	live   connector.LiveSource // nil in a backfill
 
 	all     []sharedSplit
-	current *sharedSplit               // nil while none is open; the splitTask has its position, rows and clock
-	waiting []*sharedSplit             // they may have rows
-	held    map[*sharedSplit]openSplit // see maxHeld
+	current *sharedSplit               // the open split, or nil; the splitTask has its position, rows and watermark
+	waiting []*sharedSplit             // the splits that may have rows, and wait for their turn
+	held    map[*sharedSplit]openSplit // the readers that waiting splits keep open; see maxHeld
 	entries map[*sharedSplit][]*redrive.Entry
 
 	opened    uint64 // the version of current before it was opened
 	openedAt  time.Time
 	turn      int64 // the rows that current has read in this turn
-	checked   bool  // the versions were compared with the committed ones
+	checked   bool  // the splits' versions were compared with their committed versions
 	polled    int64 // when the versions of all finished splits were last compared
 	unloaded  int   // splits that have not passed what they held when the execution began
 	sent      int64 // the chain's watermark
@@ -94,7 +96,8 @@ func (s *sharedSplit) split() connectors.Split {
 	return connectors.Split{ID: s.id, Partition: s.partition}
 }
 
-// tasksFor returns how many tasks read the splits of a source. Those of a table share none, since each has a snapshot.
+// tasksFor returns how many tasks read the splits of a source. The splits of a table never share a task, since each has its own
+// snapshot.
 func (b *Builder) tasksFor(source *dsl.Node, splits []Split) int {
 	if len(splits) > maxTasks && !b.env.Plan.Tables[source] {
 		if s, ok := splits[0].Source.(connector.SharingSource); ok && s.SharesTasks() {
@@ -135,8 +138,8 @@ func (b *Builder) sharedTasks(f *plan.Fragment, splits []Split, files *successio
 	return tasks, nil
 }
 
-// add gives the task a split. A new one with event time is committed at once: after a crash it would otherwise begin
-// at the watermark that the others have reached.
+// add gives the task a split. A new split with event time is committed at the next barrier: after a crash it would otherwise
+// begin at the watermark that the other splits have reached.
 func (t *sharedTask) add(at Split, file successor, quiet time.Duration) {
 	t.all = append(t.all, sharedSplit{
 		id: at.ID, partition: at.Partition, position: at.From, time: eventtime.NewClosed(at.Watermark, quiet, time.Now()), finalWatermark: columnar.MinTime,
@@ -191,7 +194,7 @@ func (t *sharedTask) step(ctx, readCtx context.Context) error {
 	return t.endTurnIfDue(atEnd)
 }
 
-// endTurnIfDue ends the turn of the open split after a read, if that is due.
+// endTurnIfDue is called after a read, and sets the open split aside or closes it if its turn is over.
 func (t *sharedTask) endTurnIfDue(atEnd bool) error {
 	var due bool
 	switch {
@@ -213,13 +216,13 @@ func (t *sharedTask) endTurnIfDue(atEnd bool) error {
 	return nil
 }
 
-// alternates reports whether a split gives way to those that are behind it, so that windows can close. Without watermark
-// alignment it does so only if all can keep their readers.
+// alternates reports whether the open split yields to splits with lower watermarks, so that windows can close. Without
+// watermark alignment it does so only if all splits can keep their readers open.
 func (t *sharedTask) alternates() bool {
 	return t.time.Progress() != nil && len(t.waiting) < maxHeld || t.time.shared.aligns(t.time.Progress())
 }
 
-// open returns the reader that a split has kept, or a new one.
+// open returns the reader that a split has kept open, or a new reader.
 func (t *sharedTask) open(ctx context.Context, s *sharedSplit) (o openSplit, err error) {
 	if o, held := t.held[s]; held {
 		delete(t.held, s)
@@ -232,8 +235,8 @@ func (t *sharedTask) open(ctx context.Context, s *sharedSplit) (o openSplit, err
 	return o, err
 }
 
-// openNext opens the split that has waited longest or, under watermark alignment, the one that is furthest behind.
-// A split without a watermark holds all windows open, so it is then first read only for that.
+// openNext opens the split that has waited longest or, under watermark alignment, the split that is furthest behind. A split
+// without a watermark holds all windows open, so under alignment it is first opened only to find its first event time.
 func (t *sharedTask) openNext(ctx context.Context) error {
 	next, aligning := 0, t.time.shared.aligns(t.time.Progress())
 	if aligning {
@@ -251,7 +254,7 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 	t.current, t.turn = s, 0
 	t.opened, t.openedAt = o.version, time.Now()
 	t.setReader(ctx, t.source, s.split(), o.reader)
-	t.assigner = cmp.Or(o.assigner, t.assigner) // with its buffers
+	t.assigner = cmp.Or(o.assigner, t.assigner) // a reader that was kept open keeps its assigner, with the buffers
 	t.position = append(t.position[:0], s.position...)
 	t.time.Open(s.time, time.Now())
 	t.time.publishAdvance()
@@ -269,7 +272,7 @@ func (t *sharedTask) openNext(ctx context.Context) error {
 	return t.closeCurrent(false)
 }
 
-// save copies to the open split what the splitTask has of it.
+// save copies the open split's position, watermark and row count from the splitTask to its sharedSplit.
 func (t *sharedTask) save() {
 	s := t.current
 	if !bytes.Equal(s.position, t.position) {
@@ -338,7 +341,7 @@ func (t *sharedTask) measureWaiting() {
 	}
 }
 
-// markSplitLoaded notes that a split has passed what it held when the execution began.
+// markSplitLoaded records that a split has delivered all rows that it held when the execution began.
 func (t *sharedTask) markSplitLoaded(s *sharedSplit) {
 	if s.loaded {
 		return
@@ -360,7 +363,7 @@ func (t *sharedTask) unfinishedAt() int64 {
 	return min(t.waitingAt, t.time.Watermark())
 }
 
-// publish tells the other tasks and the chain where the splits are, after some have changed their status.
+// publish shows the other tasks and the chain how far the splits have come, after a split has been closed, finished or queued.
 func (t *sharedTask) publish() error {
 	if len(t.waiting) > 0 {
 		t.publishState(eventtime.Behind)
@@ -429,7 +432,7 @@ func (t *sharedTask) endEpoch(req *barrierRequest) error {
 	for i := range t.all {
 		s := &t.all[i]
 		released := s.finished && s.releasable
-		if !released || !s.file.superseded { // which follows the others
+		if !released || !s.file.superseded { // a superseded file that is released follows the other splits, so it does not count
 			all.Watermark = min(all.Watermark, s.time.Watermark())
 		}
 		if s.changed {

@@ -13,27 +13,29 @@ import (
 )
 
 const (
-	// pollCost is how much each split of a source lengthens the time between two polls of all. A version takes a few
-	// microseconds, so polling takes about 1 % of a processor, whatever their number.
+	// pollCost is how much each split of a source lengthens the time between two polls of all splits: half a millisecond.
+	// Checking a split's version takes a few microseconds, so polling takes about 1 % of a processor, however many splits
+	// there are.
 	pollCost = 500 * time.Microsecond
-	// recentFor is how long a split that has grown is polled as often as an open one.
+	// recentFor is how long a split that has grown is polled as often as an open split is read: one minute.
 	recentFor = time.Minute
 )
 
-// finishedSplits is what a sharedTask knows of the splits that it has read to their ends. Those of a bounded source
-// have ended. The others are polled, and become idle like open ones.
+// finishedSplits is what a sharedTask knows of the splits that it has read to their ends. The finished splits of a bounded
+// source have ended. Other finished splits are polled for new data, and become idle as open splits do; see eventtime's
+// split_closed.go.
 type finishedSplits struct {
-	progress   *eventtime.Progress // stands for all of them
-	finishedAt int64               // their least watermark, without those that are released; or MaxTime
-	quietAt    int64               // likewise, without those that are idle
-	highest    int64
+	progress   *eventtime.Progress // represents all finished splits to the other tasks
+	finishedAt int64               // the least watermark of the finished splits that are not released, or MaxTime
+	quietAt    int64               // finishedAt without the splits that are idle
+	highest    int64               // the highest watermark of any finished split
 
 	pollEvery time.Duration
-	due       time.Time // of the next sample or poll
-	sampled   bool
-	target    eventtime.Target // where idle splits follow at the next poll, as open splits follow a step late
+	due       time.Time        // when the next sample of target, or the next poll, is due
+	sampled   bool             // target is sampled, so a poll comes next
+	target    eventtime.Target // what idle splits follow at the next poll; sampled a step earlier, as for open splits
 
-	recent    []*sharedSplit
+	recent    []*sharedSplit // the splits that have grown within recentFor
 	recentDue time.Time
 }
 
@@ -46,7 +48,7 @@ func newFinishedSplits(splits int) finishedSplits {
 	}
 }
 
-// finish adds a split to the finished ones.
+// finish marks a split as finished, and counts its watermark.
 func (t *sharedTask) finish(s *sharedSplit) {
 	s.finished = true
 	s.time.End(s.finalWatermark)
@@ -66,7 +68,7 @@ func (t *sharedTask) include(s *sharedSplit, now time.Time) {
 	}
 }
 
-// remeasure publishes the watermarks after those of any closed splits have changed.
+// remeasure computes and publishes the task's watermarks, after the watermark of a closed split may have changed.
 func (t *sharedTask) remeasure() error {
 	t.finishedAt, t.quietAt = columnar.MaxTime, columnar.MaxTime
 	now := time.Now()
@@ -92,13 +94,14 @@ func (t *sharedTask) publishFinished() {
 	}
 }
 
-// hasChanged reports whether a split has data other than that with which it was finished.
+// hasChanged reports whether a split's version differs from the version at which it was finished.
 func (t *sharedTask) hasChanged(s *sharedSplit) bool {
 	now := t.live.Version(s.id)
 	return now != 0 && now != s.version
 }
 
-// checkVersions finds the splits that need not be opened, and later those that must be opened again.
+// checkVersions, on its first call, finishes the splits that have not changed since their commit, without opening them. Later
+// calls poll for finished splits that must be opened again.
 func (t *sharedTask) checkVersions() error {
 	if !t.checked {
 		t.checked = true
@@ -128,8 +131,8 @@ func (t *sharedTask) checkVersions() error {
 	}
 }
 
-// pollAll polls every finished split. An idle one follows the others only here, so it never passes rows that
-// it has not seen.
+// pollAll polls every finished split. An idle split's watermark follows the other splits only here, so it never passes rows
+// that the task has not seen.
 func (t *sharedTask) pollAll(now time.Time) {
 	t.polled = now.UnixMicro()
 	for i := range t.all {
@@ -187,7 +190,7 @@ func (t *sharedTask) awaitNextPoll(ctx context.Context) error {
 	return nil
 }
 
-// advanceClosed does at a barrier for the closed splits what splitTask.endEpoch does for its own.
+// advanceClosed moves the watermarks of the closed splits at a barrier, as splitTask.endEpoch does for its single split.
 func (t *sharedTask) advanceClosed(e *Epoch) error {
 	if t.current != nil {
 		t.save()
@@ -213,7 +216,7 @@ func (t *sharedTask) advanceClosed(e *Epoch) error {
 		} else {
 			s.time.Follow(unended)
 		}
-		if suspended { // see awaitSteps
+		if suspended { // see awaitUnpaused
 			s.time.Wake(time.Now())
 		}
 	}

@@ -19,22 +19,24 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// timeAssigner assigns event times to the rows of one split. It rejects those too far in the future; see source_time_max_ahead.go.
+// timeAssigner assigns event times to the rows of one split, like Flink's timestamp assigner. It passes the times to the
+// split's eventtime.Split, which decides the watermark. It fails rows that have no time or are too far in the future; see
+// source_time_max_ahead.go.
 type timeAssigner struct {
 	node         *dsl.Node
 	col          int // the event time column, or -1 to use eval
 	eval         *expr.Eval
-	arrival      *arrivalClock             // if the source takes the time of arrival
-	stamper      *arrivals.Stamper         // nil unless those times are recorded
-	headerReader connector.WatermarkReader // nil if the reader has none
+	arrival      *arrivalClock             // set if the event time is the time of arrival
+	stamper      *arrivals.Stamper         // nil unless times of arrival are recorded or repeated
+	headerReader connector.WatermarkReader // nil if the reader finds no watermark headers
 	lookahead
-	headers []sinkwatermark.Batch // of the present read
+	headers []sinkwatermark.Batch // the watermark headers of the present read
 
-	times   []int64
+	times   []int64 // the event time of each row
 	reached []int64 // how far each row takes the split, if max_ahead is set
-	before  []int64
+	before  []int64 // the split's watermark before each row
 	timed   []int32 // rows that have an event time
-	kept    []int32 // the subset that is not too far ahead
+	kept    []int32 // the rows of timed that are not too far ahead
 
 	column *columnar.Buffer // nil unless the source adds a column for the event time
 	cols   []arrow.Array
@@ -53,8 +55,8 @@ func newTimeAssigner(n *dsl.Node) *timeAssigner {
 	return e
 }
 
-// assign returns the rows with valid event times, with EventTime and Before set, and advances the
-// clock over them. Other rows go to the error port. A nil e returns b unchanged.
+// assign returns the rows with valid event times, with EventTime and Before set, and moves the split's watermark over them.
+// Other rows go to the error port. A nil e returns b unchanged.
 func (e *timeAssigner) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, split *eventtime.Split, fails *failureSink) (*columnar.Batch, error) {
 	if e == nil {
 		return b, nil
@@ -67,7 +69,7 @@ func (e *timeAssigner) assign(ctx context.Context, b *columnar.Batch, rd *connec
 	}
 	e.loadHeaders()
 	if e.eval != nil {
-		e.eval.Follow(split.MaxEventTime()) // committed with the position, so a retry finds the same years
+		e.eval.Follow(split.MaxEventTime()) // that time is committed with the position, so a retry infers the same missing years
 	}
 	var err error
 	e.times, e.timed, err = e.extractTimes(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })
@@ -103,14 +105,15 @@ func (e *timeAssigner) assign(ctx context.Context, b *columnar.Batch, rd *connec
 	return out.Select(e.kept), nil
 }
 
-// loadHeaders takes the watermark headers of the reader's last read.
+// loadHeaders fetches the watermark headers of the reader's last read.
 func (e *timeAssigner) loadHeaders() {
 	if e.headerReader != nil {
 		e.headers = e.headerReader.WatermarkHeaders()
 	}
 }
 
-// rows returns the rows [from, to) of b for the clock. reached has how far each row of b takes the split.
+// rows returns the rows [from, to) of b in the form that eventtime.Split.Observe takes. reached holds the event time to which
+// each row of b takes the split.
 func (e *timeAssigner) rows(b *columnar.Batch, reached []int64, from, to int, split *eventtime.Split) eventtime.Rows {
 	rows := eventtime.Rows{EventTime: b.EventTime[from:to], Reached: reached[from:to], Before: b.Before[from:to]}
 	if split.HasHeaders(e.headers) {
@@ -119,8 +122,9 @@ func (e *timeAssigner) rows(b *columnar.Batch, reached []int64, from, to int, sp
 	return rows
 }
 
-// firstRowTime returns the event time of a read's firstRowTime row that has one, and a fresh clock that has observed only that row. If the
-// row violates max_ahead, the time is MinTime and that clock has no watermark. It reports no failure, and leaves clock as it is.
+// firstRowTime returns the first event time in a read, and a fresh copy of split that has observed only that row. If the row
+// violates max_ahead, the time is MinTime and the copy has no watermark. It reports no row's failure, and does not change
+// split.
 func (e *timeAssigner) firstRowTime(ctx context.Context, record *recordColumns, rd *connectors.Read, split *eventtime.Split) (t int64, fresh *eventtime.Split, err error) {
 	fresh = split.Fresh()
 	if e == nil || e.node.RecordTimes {
@@ -142,7 +146,7 @@ func (e *timeAssigner) firstRowTime(ctx context.Context, record *recordColumns, 
 	return e.times[e.timed[0]], fresh, e.observeOne(ctx, 0, rd, fresh)
 }
 
-// assignGiven takes times, unless they are nil, as the event times of b.
+// assignGiven uses times, unless that is nil, as the event times of b, and moves the split's watermark over them.
 func (e *timeAssigner) assignGiven(b *columnar.Batch, times []int64, split *eventtime.Split) *columnar.Batch {
 	if times == nil {
 		return b
@@ -169,7 +173,7 @@ func (e *timeAssigner) fillColumn(b *columnar.Batch) {
 		case len(timed) > 0 && int(timed[0]) == row:
 			e.column.AppendInt64(t)
 			timed = timed[1:]
-		default: // such as a tombstone, which a condition on the column must not judge
+		default: // a row without a time, such as a tombstone, must not be filtered by this column
 			e.column.AppendNull()
 		}
 	}
@@ -188,9 +192,9 @@ func (e *timeAssigner) withoutColumn(b *columnar.Batch) *columnar.Batch {
 	return &own
 }
 
-// extractTimes appends one event time per physical row to times, and the rows that have one to timed. It
-// calls failed for the others. A table delete without an event time uses its record's timestamp,
-// unless it has none or is part of a refresh. Then it uses the previous row's time.
+// extractTimes appends one event time per physical row to times, and the rows that have an event time to timed. It calls failed
+// for the other rows. A table's delete without an event time uses its record's timestamp. If it has no timestamp or is part of
+// a refresh, it gets MinTime, and so takes effect at the previous row's time.
 func (e *timeAssigner) extractTimes(b *columnar.Batch, recorded, times []int64, timed []int32, failed func(row int32, cause error)) ([]int64, []int32, error) {
 	col := b.Cols[max(e.col, 0)]
 	var faults *expr.RowErrors
@@ -227,7 +231,7 @@ func (e *timeAssigner) extractTimes(b *columnar.Batch, recorded, times []int64, 
 	return times, timed, nil
 }
 
-// isRefreshed reports whether a pipeline has written a row while it wrote its whole table again.
+// isRefreshed reports whether a row is part of a refresh, in which the upstream pipeline writes its whole table again.
 func (e *timeAssigner) isRefreshed(b *columnar.Batch, row int32) bool {
 	if e.headerReader == nil || len(e.headerReader.WatermarkHeaders()) == 0 {
 		return false

@@ -11,17 +11,18 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// arrivalClock tells the time to the splits whose event time is when a row is read. A split's
-// watermark is the last time that it was told, so no row is late, and epochs commit that time.
+// arrivalClock supplies the event times of sources that date a row by when it is read. The watermark of such a split is the
+// last time that it got from this clock, so no row is late, and epochs commit that time. All goroutines of an execution share
+// the clock.
 //
-// It follows the machine's clock, but never goes back. Standing still would keep windows open for as
-// long as that clock was set back, so it runs a tenth slower until the machine has caught up.
+// It follows the machine's clock, but never goes back. If the machine's clock is set back, standing still would keep windows
+// open for that long, so arrivalClock runs a tenth slower until the machine has caught up.
 type arrivalClock struct {
-	progress *monitor.Progress // warns meanwhile
+	progress *monitor.Progress // warns while this clock is ahead of the machine's
 
 	mu   sync.Mutex
 	last int64     // the latest reading
-	at   time.Time // when that was, on the monotonic clock
+	at   time.Time // when last was read, on the monotonic clock
 }
 
 // newArrivalClock returns a clock that continues from the committed watermarks of the splits.
@@ -29,7 +30,7 @@ func newArrivalClock(splits map[*dsl.Node][]Split, tables map[*dsl.Node]bool, pr
 	c := &arrivalClock{progress: progress, at: time.Now()}
 	for n, of := range splits {
 		for _, s := range of {
-			if byArrival(n) && !tables[n] && s.Watermark != columnar.MaxTime { // a table's follows other sources
+			if byArrival(n) && !tables[n] && s.Watermark != columnar.MaxTime { // a table's watermark follows other sources
 				c.last = max(c.last, s.Watermark)
 			}
 		}
@@ -39,7 +40,7 @@ func newArrivalClock(splits map[*dsl.Node][]Split, tables map[*dsl.Node]bool, pr
 
 func byArrival(source *dsl.Node) bool { return source.EventTime != nil && source.EventTime.Arrival }
 
-// now reads the clock. A nil clock stands at 1970, so that only its script moves a trial's time.
+// now reads the clock, in microseconds. A nil clock stands at 1970, so that in a trial only the Script moves time.
 func (c *arrivalClock) now() int64 {
 	if c == nil {
 		return 0
@@ -76,16 +77,17 @@ func (e *timeAssigner) assignArrival(b *columnar.Batch, split *eventtime.Split) 
 	return e.assignGiven(b, e.times, split)
 }
 
-// leaveJournal ends the repetition of recorded times once the split's position has passed them. A backfill never
-// leaves its journal, because its watermark must not follow the clock.
+// leaveJournal stops repeating the times of arrival that an earlier run has recorded (the journal), once the split's position
+// has passed them. A backfill never leaves its journal, because its watermark must not follow the clock.
 func (s *splitTask) leaveJournal() {
 	if s.assigner != nil && s.assigner.stamper.Repeats() && !s.backfilling && len(s.position) == 8 {
 		s.time.FollowArrival(s.assigner.stamper.Reach(int64(binary.BigEndian.Uint64(s.position))))
 	}
 }
 
-// followArrival advances a split that may still read rows to the present, in steps that are worth a
-// commit. While splits are paused time stands still, so that the pipeline can come to rest.
+// followArrival advances the watermark of a split that uses the time of arrival to the present. It moves in steps of half a
+// second (eventtime.IdleStep), since each step costs a commit. The watermark stands still once the split has ended, and while
+// splits are paused, so that a paused pipeline stops committing.
 func (s *splitTask) followArrival() error {
 	if !byArrival(s.node) || s.time.IsTable() {
 		return nil

@@ -5,8 +5,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// timeIndexBuilder finds what an epoch adds to a partition's event-time index. It knows only the rows of its
-// execution; the commit relates them to earlier ones. A nil timeIndexBuilder finds nothing.
+// timeIndexBuilder finds what an epoch adds to a partition's event-time index: the offset of each row that takes the partition
+// into a new minute; see eventtime's time_index.go. It knows only the rows of its execution, and the commit relates them to
+// earlier rows. A nil timeIndexBuilder finds nothing.
 type timeIndexBuilder struct {
 	found eventtime.IndexUpdate
 }
@@ -15,7 +16,8 @@ func newTimeIndexBuilder() *timeIndexBuilder {
 	return &timeIndexBuilder{eventtime.IndexUpdate{Highest: columnar.MinTime}}
 }
 
-// add notes a batch, after which the split has the highest event time newest. It looks at the rows only if they have reached another minute.
+// add indexes a batch. newest is the split's highest event time after that batch. add scans the rows only if they have reached
+// another minute.
 func (f *timeIndexBuilder) add(b *columnar.Batch, newest int64) {
 	if f == nil {
 		return
@@ -36,12 +38,12 @@ func (f *timeIndexBuilder) add(b *columnar.Batch, newest int64) {
 	}
 }
 
-// nextMinute returns the start of the minute after that of t.
+// nextMinute returns the start of the minute after the minute that contains t.
 func nextMinute(t int64) int64 {
 	return (eventtime.Interval(t, eventtime.Minute) + 1) * eventtime.Minute
 }
 
-// addRedriven notes the rows of an earlier record. They may have had no event time when it was first read.
+// addRedriven indexes the rows of a redriven record. They may have had no event time when the record was first read.
 func (f *timeIndexBuilder) addRedriven(b *columnar.Batch, offset int64) {
 	if f == nil {
 		return
@@ -51,7 +53,7 @@ func (f *timeIndexBuilder) addRedriven(b *columnar.Batch, offset int64) {
 	}
 }
 
-// flush returns what was found since the last call.
+// flush returns the entries that were found since the last call.
 func (f *timeIndexBuilder) flush() *eventtime.IndexUpdate {
 	if f == nil {
 		return nil

@@ -11,20 +11,21 @@ import (
 	"github.com/millrace/millrace/internal/query/misdated"
 )
 
-// max_ahead can need the rows that follow a row; see eventtime.Split.CheckAhead. They come from the same batch, and then from a second
-// reader. So the verdict depends on neither batch sizes nor restarts, unless the source allows no second reader or
-// those rows do not exist yet.
+// To decide whether a row violates max_ahead, eventtime.Split.CheckAhead can need the thousand rows that follow it
+// (misdated.Following); the rules are in eventtime's split_max_ahead.go. This file supplies those rows: from the same batch,
+// and then from a second reader. So the verdict depends on neither batch sizes nor restarts, unless the source allows no second
+// reader or those rows do not exist yet.
 
 // lookahead finds the event times of the rows that follow a row.
 type lookahead struct {
 	// open opens the split for a second reader; nil if the source allows none.
 	open func(ctx context.Context, pos []byte) (connectors.Reader, error)
-	// ofLog is set if open is that of a connectors.LookaheadReader.
+	// ofLog is set if open comes from a connectors.LookaheadReader, as for a topic.
 	ofLog bool
 
-	following []int64 // of the batch's timed rows, and once looked is set of those after it; empty until needed
-	looked    bool
-	now       int64 // when the batch began
+	following []int64 // the event times of the batch, then of the rows read ahead; empty until needed
+	looked    bool    // the second reader has been used for this batch
+	now       int64   // when the batch began
 }
 
 // useReaderLookahead uses the reader's own lookahead, if it has one.
@@ -59,7 +60,8 @@ func (e *timeAssigner) row(n int, rd *connectors.Read, split *eventtime.Split) e
 	return r
 }
 
-// rowsAfter returns the event times that follow timed[n]: misdated.Following or more, or all that there are.
+// rowsAfter returns the event times of the rows after timed[n]: at least misdated.Following, or all that exist. If too few
+// exist, it waits until patience has passed since the read's last record was written.
 func (e *timeAssigner) rowsAfter(ctx context.Context, n int, rd *connectors.Read, patience time.Duration) ([]int64, error) {
 	if len(e.following) == 0 {
 		for _, i := range e.timed {
@@ -79,10 +81,11 @@ func (e *timeAssigner) rowsAfter(ctx context.Context, n int, rd *connectors.Read
 	return e.following[n+1:], nil
 }
 
-// readAhead adds the rows after a read to following. If there are too few, it waits for more until a time.
+// readAhead appends the event times of the rows after a read to following. If there are too few, it waits for more until the
+// given time.
 func (e *timeAssigner) readAhead(ctx context.Context, after *connectors.Read, until time.Time) error {
 	if e.ofLog && after.AtEnd && time.Now().After(until) {
-		return nil // a live topic must not pay for a fetch
+		return nil // a split that has caught up must not pay for another fetch
 	}
 	r, err := e.open(ctx, after.Next)
 	if err != nil {

@@ -14,11 +14,12 @@ import (
 
 // NextRow describes the first row of a topic's reader that the source accepts.
 type NextRow struct {
-	Reached   int64 // the event time to which it takes its partition
-	Watermark int64 // the least that the partition has after it
+	Reached   int64 // the event time to which the row takes its partition
+	Watermark int64 // the least watermark that the partition has after the row
 }
 
-// PeekRow returns the NextRow of a reader, with MaxTime if the reader ends before. A time without a year is taken to be close to near.
+// PeekRow returns the NextRow of a reader, with MaxTime if the reader ends without such a row. A time without a year gets the
+// year that puts it close to near.
 func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader, near int64) (NextRow, error) {
 	for {
 		rd, err := r.Read(ctx)
@@ -67,7 +68,7 @@ func (e *timeAssigner) firstAccepted(ctx context.Context, rd *connectors.Read, n
 	return next, false, nil
 }
 
-// observeOne passes only the row timed[n] to a clock that has no watermark.
+// observeOne passes only the row timed[n] to fresh, a split that has no watermark yet.
 func (e *timeAssigner) observeOne(ctx context.Context, n int, rd *connectors.Read, fresh *eventtime.Split) error {
 	reached, err := e.reach(ctx, n, rd, fresh)
 	if err != nil {
@@ -82,7 +83,7 @@ func (e *timeAssigner) observeOne(ctx context.Context, n int, rd *connectors.Rea
 	return nil
 }
 
-// peek is read for rows that are not delivered now, so it reports no row's failure.
+// peek is extractTimes for rows that are not delivered now, so it reports no row's failure.
 func (e *timeAssigner) peek(record *recordColumns, rd *connectors.Read, times []int64, timed []int32) ([]int64, []int32, error) {
 	ignore := func(int32, error) {}
 	b, err := record.complete(rd, ignore)

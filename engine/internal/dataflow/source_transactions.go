@@ -15,13 +15,13 @@ import (
 	"github.com/millrace/millrace/operators"
 )
 
-// This file holds what the changes of a database need: whole transactions, TRUNCATE, and tables that are read again.
+// This file handles what the changes of a database need: whole transactions, TRUNCATE, and tables that are read again.
 
-// transactionWait is how long a barrier waits for the rest of a source's transaction.
+// transactionWait is how long a barrier waits for the rest of a source's transaction: one second.
 const transactionWait = time.Second
 
-// finishTransaction reads to the end of the transaction that a barrier would cut. It gives up rather
-// than wait for another split, since that one has stopped at the barrier.
+// finishTransaction reads to the end of the transaction that a barrier would cut. It gives up after transactionWait, or when
+// the epoch is full. It also gives up rather than wait for another split, since that split has stopped at the barrier.
 func (s *splitTask) finishTransaction(ctx context.Context) error {
 	for s.reading.open && !s.ended.Load() {
 		if err := cmp.Or(s.step(ctx, ctx), context.Cause(ctx)); err != nil {
@@ -29,7 +29,7 @@ func (s *splitTask) finishTransaction(ctx context.Context) error {
 		}
 	}
 	within := func() bool { return s.partial || s.truncation != nil }
-	if !within() || s.distributed && s.truncation != nil { // other shards hear of it only with the barrier
+	if !within() || s.distributed && s.truncation != nil { // other shards learn of a truncation only with the barrier
 		return nil
 	}
 	readCtx, cancel := context.WithTimeout(ctx, transactionWait)
@@ -46,9 +46,8 @@ func (s *splitTask) finishTransaction(ctx context.Context) error {
 
 // awaitTruncation empties the split's table for a read that asks for it, and reports false if ctx ends first.
 //
-// A large table takes several epochs. They commit the position before the read, and none of its rows
-// is delivered meanwhile. So after a crash the table is simply emptied again, and no operator has to
-// tell older rows from newer ones.
+// A large table takes several epochs. Those epochs commit the position before the read, and no row of the read is delivered
+// meanwhile. So after a crash the table is simply emptied again, and no operator has to tell older rows from newer rows.
 func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (bool, error) {
 	if err := s.beginTruncation(rd); err != nil {
 		return false, err
@@ -64,14 +63,14 @@ func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (b
 	return true, nil
 }
 
-// beginTruncation asks the tasks to empty the split's table, unless it has.
+// beginTruncation asks the tasks to empty the split's table, unless it has asked already.
 func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	if s.truncation != nil {
 		return nil
 	}
 	s.truncatedAt = s.time.BeginTruncation(rd.TruncatedAt)
 	step := rd.Reread
-	if step != nil && s.node.EventTime != nil { // a new row can have an earlier time than the old one, and would lose
+	if step != nil && s.node.EventTime != nil { // a new row can have an earlier time than the old row, and would not replace it
 		step = new(*step)
 		step.Ends = step.Begins
 	}
@@ -98,7 +97,7 @@ func (t *task) truncate() error {
 	default:
 		return fmt.Errorf("operator %s: its table was truncated, but the operator type %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
 	}
-	if !s.emptied || !reflect.DeepEqual(step, s.lastStep) { // shards ask until all have finished, so to begin again would never end
+	if !s.emptied || !reflect.DeepEqual(step, s.lastStep) { // shards ask until all have finished, so starting over would never end
 		if err := t.try(timeCall{kind: truncateCall}, call); err != nil || s.spent {
 			return err
 		}

@@ -8,17 +8,19 @@ import (
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 )
 
-// RewindCheck gets a topic and the tag of a batch that follows a rewind. It is safe for concurrent use.
+// RewindCheck fails if the pipeline has read records of a topic that an upstream pipeline's rewind has outdated. It gets the
+// watermark header of a batch that was written after that rewind. It is safe for concurrent use.
 type RewindCheck func(ctx context.Context, topic string, header sinkwatermark.HeaderValue) error
 
-// upstreamChecks stops a split before it delivers a batch that would make results wrong, as the writer's tag shows.
+// upstreamChecks stops a split before it delivers a batch whose watermark header shows that results would be wrong: the
+// upstream pipeline was rewound, or has left out versions of a table.
 type upstreamChecks struct {
 	env    *Env
 	split  *splitTask
 	reader connector.WatermarkReader
 
-	checked map[int64]bool // the stamps of rewinds; nil for a table, which counts nothing twice
-	warned  bool           // that the table lacks versions
+	checked map[int64]bool // the stamps of the rewinds that have passed the check; nil for a table, which counts nothing twice
+	warned  bool           // it has warned that the table lacks versions
 }
 
 func newUpstreamChecks(env *Env, s *splitTask) *upstreamChecks {
@@ -33,7 +35,7 @@ func newUpstreamChecks(env *Env, s *splitTask) *upstreamChecks {
 	return c
 }
 
-// check looks at the batches of the last read. It accepts a nil receiver.
+// check examines the watermark headers of the last read. It accepts a nil receiver.
 func (c *upstreamChecks) check(ctx context.Context) error {
 	if c == nil {
 		return nil
@@ -58,7 +60,8 @@ func (c *upstreamChecks) checkRewind(ctx context.Context, header sinkwatermark.H
 	return err
 }
 
-// checkVersions refuses a table that lacks versions if the join has asked for exact results. A snapshot needs only the last versions.
+// checkVersions handles a joined table that lacks versions. It fails if the source has `on_silence: wait` and --accept-gap is
+// not given, and otherwise warns. A snapshot needs only the last versions.
 func (c *upstreamChecks) checkVersions(header sinkwatermark.HeaderValue) error {
 	s := c.split
 	if header.Order.Flags&sinkwatermark.SkippedVersions == 0 || c.warned || !s.time.IsTable() || !s.time.Heeds(&header) || s.time.InSnapshot() {

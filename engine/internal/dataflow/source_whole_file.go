@@ -9,12 +9,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// wholeReading keeps a reading of a reference file within one epoch, whatever the limits. Tasks stage it in
-// memory, so if only their shard failed, its second half would delete the first. The zero value does nothing.
+// wholeReading keeps one reading of a reference file, a source that is always read in full as a table, within one epoch of a
+// distributed pipeline, whatever the epoch's limits. The receiving tasks stage the reading in memory. If it spanned epochs and
+// only their shard failed, its second half would delete the first. The zero value does nothing.
 type wholeReading struct {
-	open  bool // a part has been delivered
+	open  bool // a part of the reading has been delivered, and the rest must follow
 	bytes int64
-	limit int64 // the receivers cannot refuse what has been committed, so the sender must
+	limit int64 // bytes; the receivers cannot refuse what has been committed, so the sender must
 	// option is options.state_memory. The worker's budget would not do, since the receivers may have less.
 	option int64
 }
@@ -27,7 +28,7 @@ func (l *Link) newReading(source *dsl.Node) wholeReading {
 	return wholeReading{limit: option / 2 * int64(l.Shards), option: option}
 }
 
-// add notes a read that has been delivered.
+// add counts a read that has been delivered, and fails if the reading exceeds half the state_memory of all shards.
 func (r *wholeReading) add(source *dsl.Node, rd *connectors.Read) error {
 	if r.limit > 0 && hasRows(rd) {
 		r.open, r.bytes = true, r.bytes+int64(preview.Size(rd.Batch))

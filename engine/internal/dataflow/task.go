@@ -20,7 +20,7 @@ import (
 type stage struct {
 	tasks    []*task
 	exchange *exchange.Exchange
-	lookup   *lookup // nil unless the operator is one
+	lookup   *lookup // nil unless the operator is a lookup
 }
 
 // task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.
@@ -31,59 +31,65 @@ type stage struct {
 //  3. The operator sees the lowest watermark of its senders. Rows that a watermark triggers are
 //     emitted before that watermark, in several epochs if need be (see task_steps.go).
 type task struct {
-	node    *dsl.Node
-	inbox   *exchange.Inbox
-	chain   *chain
-	gate    *gate
-	op      operators.Operator
-	out     *nodeOutput
-	view    *statestore.View
-	state   *statestore.Task
-	backend State
-	spilled *atomic.Bool // see eventtime.Memory
-	min     *minWatermark
-	// stateMemory is the pipeline's option, which the budget can exceed.
-	stateMemory int64
-	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
-	tables      *minWatermark
-	ended       []int // senders of table changes that have ended; see checkEndedTables
-	afterTable  int   // stream rows that wait for them
+	// Settings, and what the task shares with the execution. They are set before Run, so any goroutine can read them.
+	node               *dsl.Node
+	inbox              *exchange.Inbox
+	backend            State
+	isolation          *isolation
+	hasOutput          *outputFlag
+	spilled            *atomic.Bool           // shared by all tasks; see eventtime.Memory
+	openBarrier        func() *barrierRequest // returns the coordinator's open barrier
+	tolerate           func()                 // if set, it is called instead of failing; see checkRetractions
+	stateMemory        int64                  // options.state_memory, which the budget can exceed
+	temporary          bool                   // see plan.Plan.Temporary
+	feedsExpiry        bool                   // keys expire in this operator or downstream
+	limit, tablesLimit int64                  // the highest watermarks that the operator gets, for its input and its tables
+
+	// The operator and its output. The task's goroutine owns this group and all groups below. The coordinator uses them only
+	// while the task is paused at a barrier, or not running.
+	op    operators.Operator
+	out   *nodeOutput
+	chain *chain
+	gate  *gate
+
+	// State, and its commits. The task's goroutine owns these.
+	state     *statestore.Task
+	view      *statestore.View // the operator's part of state
+	changelog Writer
+	reported  *Epoch             // the epoch whose changes are written but not yet final
+	migration operator.Migration // at the last barrier
+	byWindow  *byWindow
+	scan      *tableScan // nil unless a scan is in progress
+	reads     taskReads
+
+	// Event time and processing time. The task's goroutine owns these, but the coordinator reads clock.due and waiting at any
+	// time.
+	min     *minWatermark // the lowest watermark of the senders
+	steps   steps
+	clock   taskClock
+	waiting *waitingResults // nil unless the sources are live, and so can become silent
+	oldRows oldRows
+	closed  int64 // see taskReport.closed
+	// newest is the highest event time that an operator with Timing has received. It is tracked only if the operator emits a
+	// table, whose rows have no event time.
+	newest int64
+	// highest is the highest watermark below MaxTime that any sender has sent, if feedsExpiry is set. The operator gets it
+	// before MaxTime, since the values that min passes on its way there depend on the order in which the senders end.
+	highest int64
+
+	// Joins with tables and lookups. The task's goroutine owns these.
+	tables      *minWatermark // the lowest watermark of the senders of table changes; nil if there are none
+	ended       []int         // senders of table changes that have ended; see checkEndedTables
+	afterTable  int           // how many stream rows have had to wait for the senders in ended
 	lateChanges lateChanges
-	oldRows     oldRows
-	tolerate    func() // unless nil, it is called instead of failing; see checkRetractions
 	load        loadProgress
 	ownTable    *ownTable
-	byWindow    *byWindow
-	migration   operator.Migration // at the last barrier
-	reads       taskReads
-	steps       steps
-	clock       taskClock
-	waiting     *waitingResults // nil if the clock of no source concerns it
-	temporary   bool            // see plan.Plan.Temporary
-	scan        *tableScan      // nil unless one is in progress
-
-	closed int64 // see taskReport
-	// newest is the highest event time that an operator with Timing has taken, if it emits a table, whose rows have none.
-	newest int64
-	// limit is the highest watermark that the operator gets, and tablesLimit that of its tables.
-	limit, tablesLimit int64
-	// highest is the highest watermark of any sender before MaxTime, if keys expire here or downstream. Which
-	// of those the minimum meets on its way to MaxTime depends on the order in which the senders end.
-	highest     int64
-	feedsExpiry bool
-
-	reported *Epoch // the epoch whose changes are written but not yet final
-
-	hasOutput   *outputFlag
-	isolation   *isolation
-	changelog   Writer
-	openBarrier func() *barrierRequest // the coordinator's open barrier
 }
 
-// run takes messages until ctx ends.
+// run handles the messages of the task's inbox until ctx ends.
 func (t *task) run(ctx context.Context) error {
-	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
-	// not leak: every execution's ctx is canceled.
+	// CloseOn outlives the task, since senders may be blocked on the inbox of a failed task. It does not leak: every
+	// execution's ctx is canceled.
 	t.inbox.CloseOn(ctx)
 	defer t.stopScan()
 	t.checkLoaded() // its table may have no splits
@@ -259,7 +265,7 @@ func (t *task) endEpoch(ctx context.Context) error {
 func (t *task) startEpoch(e *Epoch) error {
 	t.finalizeState()
 	if e.Last {
-		return nil // nothing comes after it
+		return nil // no epoch follows
 	}
 	if t.scan != nil {
 		t.inbox.Release()

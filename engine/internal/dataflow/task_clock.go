@@ -15,39 +15,40 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// taskClock is the time of an operator with Plan.ReadsClock.
+// taskClock is the processing time of an operator with Plan.ReadsClock: the value of now(), or the time of its timers.
 //
-//  1. It is the time of arrival, read once for all tasks when a barrier begins, less the age of the operator's
-//     unread input; see task_clock_unread_input.go.
-//  2. The epoch commits it with the state, and the next execution continues from there, so it never goes back.
-//  3. It stands still while the pipeline must come to rest, and after the end of bounded input.
-//  4. In two cases it goes to the time at which the pipeline has resumed, and the operator holds its table until the input
-//     is there too. A table's first rows need some time to be judged by, although later rows may replace them. And a
-//     stream's rows from a stop would otherwise enter before the older ones have left.
-//  5. Timers differ from a table in that each has its results once. So none fires in a backfill, whose output is
-//     discarded, nor by rule 4. Like those of event time, all fire in the end-of-input flush.
+//  1. The time comes from the arrivalClock, which is read once for all tasks when a barrier begins. The age of the operator's
+//     unread input is subtracted; see task_clock_unread_input.go.
+//  2. The epoch commits the time with the state, and the next execution continues from there, so it never goes back.
+//  3. The time stands still while reading is halted (see readingHalted), and after the end of bounded input.
+//  4. In two cases the time jumps to when the pipeline resumed, and the operator holds back its table's changes until the input
+//     has come that far too. A table's first rows must be compared with some time, although later rows may replace them. And
+//     the rows that a stream got while the pipeline was stopped would otherwise enter before older rows have left.
+//  5. Unlike a table, a timer emits its results only once. So no timer fires in a backfill, whose output is discarded, nor by
+//     rule 4. Like event-time timers, all fire in the end-of-input flush.
 type taskClock struct {
 	reader operators.ClockReader // nil for any other operator
 	now    int64                 // MinTime before the first barrier, unless one was committed
 	due    atomic.Int64          // the operator's NextChange, as of the last barrier
 
 	callbacks operator.Callbacks // nil unless the operator's rows have their time of arrival
-	arrival   func() int64
-	backfills bool
+	arrival   func() int64       // reads the arrivalClock
+	backfills bool               // the execution is a backfill
 
-	fragment   *plan.Fragment // that the task runs
-	met        []plan.Hop     // see plan.Plan.MetBy
-	metSources []*dsl.Node    // whose rows pass those hops
-	bounded    bool           // the pipeline is
+	fragment   *plan.Fragment // the fragment that the task runs
+	met        []plan.Hop     // the hops of other input that the operator's rows meet downstream; see plan.Plan.MetBy
+	metSources []*dsl.Node    // the sources whose rows pass the hops in met
+	bounded    bool           // all sources of the pipeline are bounded
 
-	resumed   int64 // the last inputTimes.resumed
-	behind    bool  // input from before that is unread
-	holds     bool  // see rule 4
-	first     bool  // it holds a table's first rows
-	finishing bool  // an earlier execution has left it steps, so it held nothing
+	resumed   int64 // when the pipeline last resumed; a copy of inputTimes.resumed
+	behind    bool  // input from before resumed is still unread
+	holds     bool  // the operator holds back its table's changes; see rule 4
+	first     bool  // what it holds back are a table's first rows
+	finishing bool  // it finishes the steps of an earlier execution, which therefore held nothing back
 }
 
-// committed returns the time that an epoch commits. Without one, the next execution holds the first rows again.
+// committed returns the time that an epoch commits. That is MinTime while a table's first rows are held back, so that the next
+// execution holds them back again.
 func (c *taskClock) committed() int64 {
 	if c.first && c.holds {
 		return columnar.MinTime
@@ -77,7 +78,7 @@ func (b *Builder) openClock(t *task) error {
 	return nil
 }
 
-// setArrivalTime tells the operator the time of the rows that it is about to get.
+// setArrivalTime passes the time of arrival of the next rows to an operator with callbacks.
 func (c *taskClock) setArrivalTime() {
 	if c.callbacks == nil {
 		return
@@ -86,12 +87,12 @@ func (c *taskClock) setArrivalTime() {
 	if c.now != columnar.MaxTime {
 		now = max(now, c.now)
 	}
-	if now != columnar.MaxTime { // to which a trial can advance
+	if now != columnar.MaxTime { // a trial can advance to MaxTime
 		c.callbacks.SetArrival(now)
 	}
 }
 
-// readClock sets the time of an epoch whose barrier begins.
+// readClock stores the processing time in an epoch whose barrier begins, if any operator reads the clock.
 func (ex *Execution) readClock(e *Epoch) {
 	if !slices.ContainsFunc(ex.build.env.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.ReadsClock }) {
 		return
@@ -105,10 +106,11 @@ func (ex *Execution) readClock(e *Epoch) {
 	}
 }
 
-// readingHalted reports whether the pipeline stops, pauses, drains, or waits for a sink.
+// readingHalted reports whether the splits read nothing because the pipeline stops, is paused, drains, or waits for a sink's
+// full outbox. The clock must then cause no further epochs.
 func (ex *Execution) readingHalted() bool {
 	b := ex.build
-	throttled := b.throttle.held() != nil && !b.env.Plan.Graph.Bounded() // whose last epoch must have the present time
+	throttled := b.throttle.held() != nil && !b.env.Plan.Graph.Bounded() // a bounded run's last epoch must have the present time
 	return throttled || ex.readsNoMore.Load() || b.pause.suspended.Load()
 }
 
@@ -123,7 +125,7 @@ func (b *Builder) warnOfClock(now time.Time) {
 	}
 }
 
-// flushByClock is flushOperator at the time of an epoch.
+// flushByClock sets the operator's clock for an epoch, calls flushOperator, and records when the clock next changes a result.
 func (t *task) flushByClock(e *Epoch) error {
 	c := &t.clock
 	if c.reader == nil {
@@ -136,7 +138,7 @@ func (t *task) flushByClock(e *Epoch) error {
 		return err
 	}
 	return guard(t.node, func() error {
-		if c.behind { // only further epochs end that
+		if c.behind { // only further epochs let it catch up, so the next is due now
 			c.due.Store(e.now)
 		} else {
 			c.due.Store(c.reader.NextChange())
@@ -159,7 +161,8 @@ func (t *task) clockOf(e *Epoch) int64 {
 	return now
 }
 
-// followInput returns the time that the operator's input allows, and makes it hold its table or not.
+// followInput returns the time that the operator's unread input allows, and tells the operator whether to hold back its table's
+// changes (rule 4 of taskClock).
 func (t *task) followInput(e *Epoch) int64 {
 	c, in := &t.clock, e.input
 	holder, canHold := t.op.(operator.ChangeHolder)

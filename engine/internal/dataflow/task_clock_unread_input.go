@@ -14,18 +14,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// now() must not overtake unread input, or a device whose heartbeat waits in a backlog would count as silent. So each
-// epoch says as of when the input of each keyed operator is complete, on the machine's clock.
+// now() must not overtake unread input, or a device whose heartbeat waits in a backlog would count as silent. So each epoch
+// computes an as-of time for each keyed operator: the time on the machine's clock up to which its input is complete.
 //
-//  1. A split is complete as of its last read at the end, or as of what its reader says.
-//  2. A task passes on the least time of its senders with its barrier, unless it still owes rows.
+//  1. A split is complete as of its last read that reached the end, or as of the time that its reader reports (Read.AsOf).
+//  2. A task passes on the least time of its senders with its barrier, unless it has rows left to emit.
 //  3. Among several shards the time travels in the barriers, so it takes as many epochs as the rows.
-//  4. A source whose readers do not say holds the clock for maxUndatedWait at most: it may never reach its end.
-//  5. A filter by the clock also waits for the input that its rows meet further on; see plan.Plan.MetBy.
+//  4. A source whose readers report no time holds now() back for at most one minute without progress (maxUndatedWait): it may
+//     never reach its end.
+//  5. A filter on now() also waits for the input that its rows meet downstream; see plan.Plan.MetBy.
 
 const (
 	maxUndatedWait = time.Minute
-	// shortBreak is the longest time between two executions that does not count as a stop.
+	// shortBreak is the longest time between two executions that does not count as a stop of the pipeline: ten seconds.
 	shortBreak = 10 * time.Second
 )
 
@@ -35,11 +36,11 @@ type splitAsOf struct {
 	dated atomic.Bool  // its reader sets Read.AsOf
 
 	began    int64 // no reader was opened earlier
-	readAt   int64 // of the pending read
-	findsEnd bool  // a read was AtEnd
+	readAt   int64 // when the pending read returned
+	findsEnd bool  // some read has reached the end of the split
 }
 
-// delivered takes note of a read whose rows have passed the chain.
+// delivered advances the time after a read's rows have passed the chain.
 func (a *splitAsOf) delivered(rd *connectors.Read) {
 	dated := rd.AsOf != 0
 	a.dated.Store(dated)
@@ -49,8 +50,8 @@ func (a *splitAsOf) delivered(rd *connectors.Read) {
 	case rd.AtEnd, rd.Loaded && !dated && !a.findsEnd: // a generator has no backlog
 		at = a.readAt
 	case !rd.Loaded:
-		// Only timestamps tell how far a reader has come in the rows of a stop. They cannot end that wait, since
-		// the writer's clock may be ahead.
+		// Only record timestamps show how far a reader has come in the rows that were written while the pipeline was stopped.
+		// Timestamps cannot end the wait for those rows, since the producer's clock may be ahead.
 		if n := len(rd.Timestamps); n > 0 && rd.Timestamps[n-1] < a.began {
 			at = max(at, rd.Timestamps[n-1])
 		}
@@ -59,22 +60,22 @@ func (a *splitAsOf) delivered(rd *connectors.Read) {
 	a.at.Store(min(max(at, a.at.Load()), a.readAt))
 }
 
-// Unread carries a shard's wait for its input from one execution to the next, since every new file begins one.
-// The zero value is that of a shard that has been stopped.
+// Unread carries the wait of now() for a shard's unread input from one execution to the next, since every new file begins an
+// execution. The zero value describes a shard that has been stopped.
 type Unread struct {
 	resumed int64 // when the last stop or pause ended
 	paused  bool
-	looked  time.Time // at the last barrier
+	looked  time.Time // when the last barrier measured the input
 	sources map[*dsl.Node]sourceWait
 }
 
-// sourceWait is for how long a source has been read without becoming complete as of a later time.
+// sourceWait is how long a source has been read without its as-of time rising.
 type sourceWait struct {
 	asOf   int64
 	waited time.Duration
 }
 
-// begin notes the start of an execution. u can be nil.
+// begin records the start of an execution, which ends a stop if the last barrier was more than shortBreak ago. u can be nil.
 func (u *Unread) begin() {
 	if u != nil && time.Since(u.looked) > shortBreak {
 		u.resume(time.Now())
@@ -87,14 +88,14 @@ func (u *Unread) resume(now time.Time) {
 
 // inputTimes holds, for one epoch, the time as of which each keyed operator's input is complete.
 type inputTimes struct {
-	present, resumed int64
+	present, resumed int64 // when the barrier began, and when the last stop or pause ended
 
 	sources map[*dsl.Node]int64 // the time of each source's splits in this shard
 
-	heard   map[*dsl.Node]int64 // from all shards, in the epoch before; nil in a single shard
-	heardAt map[plan.Hop]int64  // likewise
+	heard   map[*dsl.Node]int64 // by operator, the least time that any shard sent in the epoch before; nil in a single shard
+	heardAt map[plan.Hop]int64  // the same times by hop
 	mu      sync.Mutex
-	sent    map[plan.Hop]int64 // guarded by mu
+	sent    map[plan.Hop]int64 // the least time that this shard's chains have sent on each hop; guarded by mu
 }
 
 // measureInput returns the times of an epoch whose barrier begins. It returns nil in a backfill, which must end with
@@ -131,7 +132,7 @@ func (ex *Execution) measureInput() *inputTimes {
 	return in
 }
 
-// sourceAsOf sums up the splitAsOf of a source's splits.
+// sourceAsOf returns the least as-of time of a source's splits, and whether any of their readers reports such times.
 func (ex *Execution) sourceAsOf(source *dsl.Node, present int64) (asOf int64, dated bool) {
 	asOf = present
 	for _, s := range ex.splits {
@@ -143,7 +144,7 @@ func (ex *Execution) sourceAsOf(source *dsl.Node, present int64) (asOf int64, da
 	return asOf, dated
 }
 
-// send notes the time of a fragment's chain, before its barrier.
+// send records the as-of time of a fragment's chain, before that chain passes its barrier on.
 func (in *inputTimes) send(from *plan.Fragment, asOf int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -158,7 +159,7 @@ func lower[K comparable](times map[K]int64, key K, to int64) {
 	}
 }
 
-// of returns the time of an operator that has the barriers of all its senders. in can be nil.
+// of returns the as-of time of an operator's input, once the operator has the barriers of all its senders. in can be nil.
 func (in *inputTimes) of(n *dsl.Node) int64 {
 	switch {
 	case in == nil:
@@ -177,8 +178,8 @@ func (in *inputTimes) of(n *dsl.Node) int64 {
 	return asOf
 }
 
-// ofOthers returns the time of the input that a task's rows meet further on. In a single shard that input's rows arrive in
-// the epoch in which they are read, and their senders may not have reported yet.
+// ofOthers returns the as-of time of the input that a task's rows meet downstream. In a single shard it uses the sources'
+// times: that input's rows arrive in the epoch in which they are read, and their senders may not have reported yet.
 func (in *inputTimes) ofOthers(c *taskClock) int64 {
 	asOf := in.present
 	if in.heard == nil {
@@ -211,9 +212,9 @@ func (t *task) passAsOf(in *inputTimes) {
 	in.send(t.clock.fragment, asOf)
 }
 
-// In a barrier, the time of hop i is the tally named -1-i, which earlier releases ignore.
+// A barrier between shards carries the as-of time of hop i in the tally whose Node is -1-i. Earlier releases ignore that tally.
 
-// tallies returns what the shard has sent, once all tasks have reported. in can be nil.
+// tallies returns the as-of times that the shard has sent, once all tasks have reported. in can be nil.
 func (in *inputTimes) tallies(hops []plan.Hop) (all []exchange.Tally) {
 	for i := 0; in != nil && i < len(hops); i++ {
 		if asOf, sent := in.sent[hops[i]]; sent {
@@ -223,7 +224,8 @@ func (in *inputTimes) tallies(hops []plan.Hop) (all []exchange.Tally) {
 	return all
 }
 
-// hear takes the tallies of all shards. Those of an earlier release hold nothing back. in can be nil.
+// hear reads the as-of times from the tallies of all shards. A shard of an earlier release sends no such times, and holds
+// nothing back. in can be nil.
 func (in *inputTimes) hear(hops []plan.Hop, tallies []exchange.Tally) {
 	if in == nil {
 		return
@@ -237,7 +239,7 @@ func (in *inputTimes) hear(hops []plan.Hop, tallies []exchange.Tally) {
 	}
 }
 
-// clockWaits returns, by source, the filters by the clock that wait for its unread input at the open barrier.
+// clockWaits returns, by source, a filter on now() that waits for the source's unread input at the open barrier.
 func (ex *Execution) clockWaits() (waits map[string]monitor.ClockWait) {
 	req := ex.open.Load()
 	if req == nil || req.epoch.input == nil || ex.readingHalted() {
@@ -262,7 +264,8 @@ func (ex *Execution) clockWaits() (waits map[string]monitor.ClockWait) {
 	return waits
 }
 
-// clockIsBehind reports whether one of some operators has yet to make up for a stop. Tasks must be paused.
+// clockIsBehind reports whether any of the given operators still waits for input from before the pipeline resumed. Tasks must
+// be paused.
 func (ex *Execution) clockIsBehind(among []*dsl.Node) bool {
 	return slices.ContainsFunc(ex.tasks, func(t *task) bool { return t.clock.behind && slices.Contains(among, t.node) })
 }

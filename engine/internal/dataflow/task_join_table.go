@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// awaitsTable reports whether a source is a table that says for how long a join by time must wait for its changes.
+// awaitsTable reports whether a source is a table whose event_time states how long a join by time must wait for its changes,
+// with `on_silence: wait` or idle. eventtime's split_table.go has the rules for the watermark of a table.
 func awaitsTable(p *plan.Plan, n *dsl.Node) bool {
 	t := n.EventTime
 	return p.Tables[n] && t != nil && (t.Waits || t.IdleStated) && p.JoinsByTime(n)
@@ -63,11 +64,12 @@ func (s *splitTask) endTable() error {
 	return nil
 }
 
-// maxAfterTable bounds the rows that wait for a table that has ended. Each costs many times a
-// lookup, and a table that was last changed long ago would make all of a stream wait.
+// maxAfterTable bounds the stream rows that a task keeps waiting for a table that has ended: 30,000. A waiting row costs many
+// times as much as a lookup, and a table that was last changed long ago would make all of a stream wait.
 const maxAfterTable = 30_000
 
-// checkEndedTables stops waiting for the table splits that have ended, if b makes that too costly.
+// checkEndedTables stops waiting for the table splits that have ended, once b takes the waiting stream rows beyond
+// maxAfterTable.
 func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
 	if len(t.ended) == 0 || plan.IsTableInput(t.node, input) {
 		return nil
@@ -89,9 +91,10 @@ func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
 	return nil
 }
 
-// lateChanges notices changes that come after a join has stopped waiting for their table in an earlier run.
+// lateChanges warns of a table's changes that come too late: in an earlier run, the join has stopped waiting for the table and
+// joined rows without them.
 type lateChanges struct {
-	until int64                     // the stream rows before it have their final results
+	until int64                     // the stream rows before this time have their final results
 	warn  func(source, text string) // nil if no change can be too late
 }
 

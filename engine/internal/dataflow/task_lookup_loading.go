@@ -14,23 +14,22 @@ import (
 // A lookup (see operators.Plan.Lookup) must not see its table before that has been computed from
 // what its sources held when the execution began. So:
 //
-//  1. A split is loaded once it has read that much. Its barriers say so from then on.
-//  2. A task passes this on when all its senders have, and it has no steps left. In a bounded pipeline,
-//     an operator that emits by watermark does so only in the end-of-input flush, which brings its last results.
-//  3. A lookup keeps stream rows in state, and gets no watermark, until the senders of its table
-//     are loaded.
-//  4. To keep those rows few, the stream's sources pause meanwhile, unless the table needs them
-//     to go on: they feed an awaited table too, or the table awaits the flush.
+//  1. A split is loaded once it has read that much. Its barriers report that from then on.
+//  2. A task reports that it is loaded when all its senders have, and it has no steps left. In a bounded pipeline, an operator
+//     that emits by watermark is loaded only in the end-of-input flush, which brings its last results.
+//  3. A lookup keeps stream rows in state, and gets no watermark, until the senders of its table are loaded.
+//  4. To keep those rows few, the stream's sources pause meanwhile. They continue if the table needs that: if they feed an
+//     awaited table too, or the table waits for the end-of-input flush.
 //
 // The rows of a stream that feeds its own table also wait afterwards; see task_lookup_own_table.go.
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {
-	unloaded      map[int]bool          // by sender: whether it feeds the table of a lookup
-	tableSenders  int                   // how many of them do
+	unloaded      map[int]bool          // the senders that are not loaded; true if the sender feeds the table of a lookup
+	tableSenders  int                   // how many unloaded senders feed that table
 	untilEndFlush bool                  // see rule 2
 	awaiting      bool                  // the operator is a lookup, and TableLoaded was not called yet
-	ready         bool                  // it is a lookup whose table is loaded
+	ready         bool                  // the operator is a lookup whose table is loaded
 	lookup        *lookup               // nil for other operators
 	loader        operators.TableLoader // the operator of a lookup
 }
@@ -59,7 +58,7 @@ func (l *loadProgress) expect(sender int, table bool) {
 	}
 }
 
-// loadedIn reports whether the task's barrier of an epoch says that it is loaded.
+// loadedIn reports whether the senders allow the task to report that it is loaded in an epoch; see rule 2.
 func (l *loadProgress) loadedIn(e *Epoch) bool {
 	return len(l.unloaded) == 0 && (!l.untilEndFlush || e.EndFlush)
 }

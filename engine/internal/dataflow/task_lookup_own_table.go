@@ -9,17 +9,17 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// If a source feeds both inputs of a lookup, a row would overtake the change that it makes to the table: tables
-// change at barriers, after any steps, and among several shards an epoch later for each keyed operator. So:
+// This file handles a lookup whose stream also feeds its table. Without care, a row would overtake the change that it makes to
+// the table: tables change at barriers, after any steps, and among several shards an epoch later for each keyed operator. So:
 //
 //  1. All stream rows wait in the lookup's state, and are joined at a barrier, after the table's changes.
-//  2. In one shard that is the first barrier at which no operator on the table's path has steps left. Until
-//     then the lookup has steps left too, so no source is read, and a restart joins the rows before it reads.
-//  3. Among several shards, rows wait an epoch without steps for each keyed operator on that path. Sources are read
-//     meanwhile, so the rows of several epochs wait, and the shards neither rest nor reach a cut.
-//  4. That count is not stored. A shard that restarts with waiting rows says exchange.Recounting, and every count
-//     begins again, since those further downstream include this one.
-//  5. The watermark, and that the stream is loaded, are passed on after the rows that came before them.
+//  2. In one shard that is the first barrier at which no operator on the table's path has steps left. Until then the lookup has
+//     steps left too, so no source is read, and a restart joins the rows before it reads.
+//  3. Among several shards, rows wait one epoch without steps for each keyed operator on that path. Sources are read meanwhile,
+//     so the rows of several epochs wait. While any do, the shards keep committing, and do not end their layout.
+//  4. The count of those epochs is not stored. A shard that restarts with waiting rows sends exchange.Recounting, and every
+//     lookup counts again from the start, since the counts further downstream include this lookup's.
+//  5. The watermark, and the news that the stream is loaded, are passed on after the rows that came before them.
 
 // streamPosition is how far the input of a lookup's task had come at a barrier.
 type streamPosition struct {
@@ -29,13 +29,13 @@ type streamPosition struct {
 	asOf      int64 // see inputTimes
 }
 
-// ownTable decides when a task of such a lookup joins its rows. It is nil in other tasks.
+// ownTable decides when the task of a lookup that feeds its own table joins its rows. It is nil in other tasks.
 type ownTable struct {
 	holder operator.RowHolder
-	path   []*task // see rule 2; nil among several shards
-	// waited holds at index i the latest position that has waited i epochs. The last has waited long enough.
+	path   []*task // the tasks on the table's path, for rule 2; nil among several shards
+	// waited holds at index i the latest position that has waited i epochs. The last element has waited long enough.
 	waited []streamPosition
-	due    streamPosition // the operator is brought up to here
+	due    streamPosition // the rows up to this position can be joined
 	joined int64          // the end of the last JoinHeld
 }
 
@@ -78,7 +78,7 @@ func (t *task) joinDueRows(e *Epoch) error {
 	if t.load.awaiting {
 		return nil
 	}
-	// Those tasks have sent their barriers, and do nothing until the epoch has committed.
+	// The tasks in path have sent their barriers, and do nothing until the epoch has committed, so their steps can be read.
 	t.steps.behind = waiting && slices.ContainsFunc(o.path, func(before *task) bool { return before.steps.unfinished })
 	if !t.steps.behind {
 		o.due = o.waited[len(o.waited)-1]
@@ -94,7 +94,8 @@ func (t *task) joinDueRows(e *Epoch) error {
 	return t.catchUp()
 }
 
-// count adds the position at a barrier. heard is what the shards have said in the epoch before.
+// count adds the position at a barrier, and ages the earlier positions. heard holds the flags that the shards have sent in the
+// epoch before.
 func (o *ownTable) count(now streamPosition, heard exchange.Flags) {
 	switch {
 	case heard&exchange.Recounting != 0:
@@ -105,7 +106,7 @@ func (o *ownTable) count(now streamPosition, heard exchange.Flags) {
 	o.waited[0] = now
 }
 
-// beginCount makes all rows that are not due wait from now on.
+// beginCount restarts the wait of all rows that are not due yet.
 func (o *ownTable) beginCount() {
 	for i := range o.waited {
 		o.waited[i] = o.due
@@ -123,7 +124,7 @@ func (o *ownTable) watermark() int64 {
 	return o.due.watermark
 }
 
-// loaded reports whether the task may say that it is loaded, once it has no steps left.
+// loaded reports whether the task may report that it is loaded, once it has no steps left.
 func (o *ownTable) loaded() bool { return o == nil || o.due.loaded }
 
 // awaitsEpochs reports whether the task has rows that further epochs will join, even without input.

@@ -9,24 +9,25 @@ import (
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 )
 
-// A task answers reads whenever its state is that of the last commit: right after a commit, and later
-// while it has nothing to take and the open epoch has not changed anything.
+// A task answers queries of its state, called reads here, only while that state equals the last commit: right after a commit,
+// and later while its inbox is empty and the open epoch has not changed anything.
 const (
-	// readSlice is how long an idle task answers before it looks at its inbox again.
+	// readSlice is how long an idle task answers reads before it checks its inbox again: two milliseconds.
 	readSlice = 2 * time.Millisecond
-	// readShare limits the answers after a commit to one such part of the epoch before, or to readSlice.
+	// readShare limits the time for reads after a commit to a quarter of the last epoch's duration, or to readSlice if that is
+	// longer.
 	readShare = 4
-	// slowRead is the time by which answers may overrun before the task rests from them for as long. A
-	// single key can take any time, and the pipeline must still get its half.
+	// slowRead is how far reads may overrun their time: 50 milliseconds. After a longer overrun, the task answers no reads for
+	// as long again. A single key can take any time, and the pipeline must still get half of the task's time.
 	slowRead = 50 * time.Millisecond
 )
 
 // taskReads is what a task needs to answer reads.
 type taskReads struct {
-	queue        *query.Queue // nil if it answers none
-	tookRows     bool         // in the open epoch; an operator can keep their effect outside state until it ends
-	began        time.Time    // of the open epoch
-	backoffUntil time.Time    // until then it answers nothing
+	queue        *query.Queue // nil if the task answers no reads
+	tookRows     bool         // the open epoch has had rows; an operator can keep their effect outside state until the barrier
+	began        time.Time    // when the open epoch began
+	backoffUntil time.Time    // the task answers no reads before this time; see slowRead
 }
 
 // Readers gives each task a queue of reads, and returns them. Call it before Run.
@@ -44,7 +45,8 @@ func (ex *Execution) Readers() map[*dsl.Node]query.Stage {
 	return stages
 }
 
-// nextMessage waits for the next message of a sender, and answers reads meanwhile if it can.
+// nextMessage waits for the next message of a sender, and answers reads meanwhile if it can. aligned is set if the message
+// completes the barriers of all senders.
 func (t *task) nextMessage() (sender int, m exchange.Message, aligned bool, err error) {
 	r := &t.reads
 	committed := r.queue != nil && !r.tookRows && !t.state.Changed()

@@ -7,13 +7,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// diskSizeEvery spaces the readings of a store's size, which take Pebble's lock.
+// diskSizeEvery is the least time between two readings of a store's size on disk, which take Pebble's lock: one second.
 const diskSizeEvery = time.Second
 
 // stateMeter publishes the size of one operator's state, and its work with the disk.
 //
-// A state task counts from its creation. It can outlive an execution, and a restore replaces it. So the
-// meter adds only what a task has counted since it last looked, and the node's counters never fall.
+// A statestore.Task counts from its creation. It can outlive an execution, and a restore replaces it. So the meter adds only
+// what was counted since its last reading, and the node's counters never fall.
 type stateMeter struct {
 	stats    *monitor.Node
 	tasks    []*statestore.Task

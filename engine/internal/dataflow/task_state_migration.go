@@ -5,8 +5,9 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// updateMigration records how far the operator's migration is at a barrier, and reports whether that needs another
-// epoch. Its end does too: a shard's report shows the epoch before, and must be complete before a rest.
+// updateMigration records at a barrier how far the operator has migrated its state, and reports whether another epoch is
+// needed. The migration's end needs one too: a shard's report shows the epoch before, and must be complete before the shard
+// stops committing.
 func (t *task) updateMigration() (continues bool) {
 	op, ok := t.op.(operator.Migrator)
 	if !ok {
@@ -17,7 +18,7 @@ func (t *task) updateMigration() (continues bool) {
 	return t.migration.Sweeping || t.migration != was
 }
 
-// showMigrations publishes those of an epoch that has committed. Tasks must be paused.
+// showMigrations publishes the progress of each operator's migration, as of the last committed epoch. Tasks must be paused.
 func (b *Builder) showMigrations() {
 	for n, st := range b.stages {
 		if _, ok := st.tasks[0].op.(operator.Migrator); !ok {

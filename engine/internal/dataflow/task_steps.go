@@ -13,15 +13,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// One watermark, or one epoch's changes, can have more results than a transaction or the memory holds. The task then works
-// in steps, one an epoch: its operator returns operators.ErrUnfinished, or its timers stop firing.
+// One watermark, or one epoch's changes, can have more results than a transaction or the memory holds. The task then works in
+// steps, one step in each epoch. A step ends when the operator returns operators.ErrUnfinished, or the epoch fills up while
+// timers fire.
 //
-//  1. While a task is unfinished, it passes on neither the watermark nor that it is loaded.
-//  2. It still takes rows, so that barriers reach it. A newer watermark waits.
+//  1. While a task is unfinished, it passes on neither the watermark nor the news that it is loaded.
+//  2. The task still processes rows, so that barriers reach it. A newer watermark waits.
 //  3. No split reads meanwhile, and the coordinator ends each epoch at once.
-//  4. The epoch commits what the operator had Reached. The sources' watermarks would not do: a
-//     released split has sent a later one than it commits, and a new file begins without any.
-//     After a failure, an execution that reads nothing takes the remaining steps.
+//  4. The epoch commits what the operator had Reached. The sources' watermarks would not do: a released split has sent a later
+//     watermark than it commits, and a new file begins without any. After a failure, an execution that reads nothing takes the
+//     remaining steps.
 
 // Reached is how far the inputs of a keyed operator have come.
 type Reached struct {
@@ -33,16 +34,16 @@ type Reached struct {
 
 // steps is how far a task has brought its operator.
 type steps struct {
-	tables    int64 // of the last TableWatermark that has finished
-	watermark int64 // of the last advance that has finished
-	given     int64 // of the last call of Watermark
+	tables    int64 // the time of the last TableWatermark that has finished
+	watermark int64 // the time of the last advance that has finished
+	given     int64 // the time of the last call of the operator's Watermark
 
 	truncation *exchange.Truncation // asked for and not finished
-	emptied    bool                 // no change has arrived since the last one finished
-	lastStep   *reread.Step         // of that one
+	emptied    bool                 // no change has arrived since the last truncation finished
+	lastStep   *reread.Step         // the Step of the last truncation
 
-	repeat     timeCall // the operator has not finished it
-	unfinished bool     // the task holds the pause
+	repeat     timeCall // the call that the operator has not finished
+	unfinished bool     // the task has steps left, and holds the pause
 	flushing   bool     // the last call of FlushEpoch was unfinished
 	behind     bool     // its rows wait for the steps of another operator; see task_lookup_own_table.go
 	spent      bool     // the open epoch has had its step
@@ -50,7 +51,7 @@ type steps struct {
 	throttle   *pause
 }
 
-// timeCall is a call that can take several steps.
+// timeCall is a call of the operator that can take several steps.
 type timeCall struct {
 	kind callKind
 	at   int64
@@ -71,7 +72,7 @@ func newSteps(p, throttle *pause) steps {
 	return steps{tables: columnar.MinTime, watermark: columnar.MinTime, given: columnar.MinTime, pause: p, throttle: throttle}
 }
 
-// catchUp makes the calls that the task's inputs have made due, until one is unfinished.
+// catchUp makes the calls of the operator that the task's inputs have made due, until a call is unfinished.
 func (t *task) catchUp() error {
 	for s := &t.steps; !s.spent; {
 		c := t.nextCall()
@@ -87,6 +88,7 @@ func (t *task) catchUp() error {
 	return nil
 }
 
+// nextCall returns the call that is due next. The cases are in their order of precedence.
 func (t *task) nextCall() timeCall {
 	switch w := t.dueWatermark(); {
 	case t.steps.repeat.kind != noCall:
@@ -164,8 +166,8 @@ func (t *task) tryFlush(f operators.EpochFlusher) error {
 	})
 }
 
-// awaitsFlush reports whether a watermark is passed on only after the rows of FlushEpoch. The rows of a
-// table have no time, so they must precede only the end of input, unless they belong to windows.
+// awaitsFlush reports whether the watermark w is passed on only after the rows of FlushEpoch. The rows of a table have no event
+// time, so they must precede only MaxTime, unless they belong to windows.
 func (t *task) awaitsFlush(w int64) bool {
 	if _, flushes := t.op.(operators.EpochFlusher); flushes && w == columnar.MaxTime && t.node.Table != nil {
 		return plan.ReadsOnlyTables(t.node) || t.node.Op.FollowsTables
@@ -202,7 +204,7 @@ func (t *task) advance(w int64) error {
 	return t.chain.watermark(w)
 }
 
-// timersPerCheck is how many timers fire between two looks at the epoch's limits.
+// timersPerCheck is how many timers fire between two checks of the epoch's limits: sixteen.
 const timersPerCheck = 16
 
 // fireTimers fires the timers up to w, or ends the step. It returns the time up to which all have fired.

@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// scanStepBytes bounds what the tasks of a scan emit in an epoch, since a sink or a gather can hold all of it.
+// scanStepBytes bounds what the tasks of a scan emit in one epoch, since a sink or a gather can hold all of it in memory. The
+// bound is 16 MiB, or an eighth of the memory limit if that is less.
 const scanStepBytes = 16 << 20
 
 // scanDone is the progress of a task that has emitted all its rows.
@@ -22,7 +23,8 @@ const scanDone = -1
 
 var errScanStopped = errors.New("the scan was stopped")
 
-// Scan asks the tasks of a silent operator to emit its table at an epoch's barrier; see plan.Plan.Silent.
+// Scan asks the tasks of a silent operator, which has built its state without emitting, to emit its table at an epoch's
+// barrier; see plan.Plan.Silent.
 type Scan struct {
 	Node *dsl.Node
 	From ScanProgress // of the last committed epoch
@@ -33,9 +35,9 @@ type ScanProgress map[*statestore.Task]int
 
 // tableScan is a task's scan in progress, and its operators.Output.
 //
-// A table can be larger than an epoch, but ScanTable is one call. So it runs as a coroutine, which pauses in Emit.
-// Meanwhile the task neither calls its operator nor evicts. A scan that begins again after an abort thus
-// finds the same batches in the same order, and skips those that are committed.
+// A table can be larger than an epoch, but ScanTable is one call. So it runs as a coroutine, which pauses in Emit. Meanwhile
+// the task neither calls its operator nor evicts. A scan that begins again after an abort thus finds the same batches in the
+// same order, and skips the committed batches.
 type tableScan struct {
 	*nodeOutput
 	view       *statestore.View
@@ -43,7 +45,7 @@ type tableScan struct {
 	stop       func()
 	yield      func(struct{}) bool
 	err        error
-	seen, skip int // batches
+	seen, skip int // the batches that the operator has emitted, and how many of them are committed already
 	room       int // bytes that the step may still emit
 }
 
@@ -89,7 +91,7 @@ func (s *tableScan) Emit(b *columnar.Batch) error {
 	if err := s.fails.flush(); err != nil {
 		return downstream(err)
 	}
-	// Rows without values count too, and so do those outside the selection: a run can stop only between steps.
+	// A row costs at least a byte, even without values or outside the selection, since a run can stop only between steps.
 	if s.room -= max(preview.Size(b), b.Rows); (s.room <= 0 || s.view.EpochFull()) && !s.yield(struct{}{}) {
 		return errScanStopped
 	}
@@ -124,7 +126,7 @@ func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error)
 	})
 }
 
-// ScanStored is ScanTable for the rows that an operator has stored of an input. It need not be able to run on that state.
+// ScanStored is ScanTable for the input rows that an operator has stored. The operator need not be able to run on that state.
 func ScanStored(state State, n *dsl.Node, rows *operator.StoredRows, emit func(*columnar.Batch) error) error {
 	name, tasks, _ := state.Of(n)
 	for _, t := range tasks {
@@ -164,7 +166,7 @@ func scanView[I any](n *dsl.Node, view *statestore.View, scan func(I, *statestor
 	return errors.Join(err, op.Close())
 }
 
-// scanOutput is the operators.Output of a scan. Rows that fail in it were reported when they first did.
+// scanOutput is the operators.Output of a scan. It ignores failed rows, which were reported when they first failed.
 type scanOutput func(*columnar.Batch) error
 
 func (o scanOutput) Emit(b *columnar.Batch) error         { return downstream(o(b)) }

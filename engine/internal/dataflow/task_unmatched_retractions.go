@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// unmatchedRetraction is the verdict on an operator whose state does not match its tables.
+// unmatchedRetraction is the reason reported for an operator whose state does not match its input tables.
 const unmatchedRetraction = "a table has retracted a row that it never had, so its results are wrong"
 
 // checkRetractions stops a run in which a table retracts a row that its reader never had. That reader's state was
@@ -24,7 +24,8 @@ func (t *task) checkRetractions() error {
 	return &connectors.BrokenError{Node: t.node.Name, Verdict: connectors.Verdict{Reason: unmatchedRetraction, Broken: true}}
 }
 
-// tolerating returns a function that warns once, if an operator is to continue after such a retraction, and otherwise nil.
+// tolerating returns a function that warns once, if an operator is to continue after an unmatched retraction, and otherwise
+// nil.
 func (b *Builder) tolerating(n *dsl.Node) func() {
 	if b.env.Inexact == nil || !b.env.Inexact(n) {
 		return nil

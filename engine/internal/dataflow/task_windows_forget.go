@@ -10,32 +10,33 @@ import (
 )
 
 const (
-	// forgottenPerEpoch bounds the keys that a task removes in an epoch, besides twice the rows that it has taken.
+	// forgottenPerEpoch bounds the keys that a task removes in an epoch: 131,072, plus two for each row since its last pass.
 	forgottenPerEpoch = 1 << 17
-	// A pass reads all keys, so it waits until it costs at most keysPerRow for each row since the last one, plus
-	// freeKeys. That matters only if lateness keeps many windows open.
+	// A pass reads all keys. So it is put off until it would read at most 16 keys (keysPerRow) for each row since the last
+	// pass, plus 65,536 (freeKeys). That matters only if lateness keeps many windows open.
 	keysPerRow = 16
 	freeKeys   = 1 << 16
 )
 
-// byWindow is what a task does for an operator with dsl.ByWindow. It is nil for any other.
+// byWindow removes final windows from the state of an operator whose keys contain a window (dsl.ByWindow). It is nil in the
+// tasks of any other operator.
 //
-// Such an operator has no index by time. When a window has become final, a pass over its keys finds those to
-// remove. So the state has no other format than that of any table, and an execution's first pass finds what
-// a backfill or an earlier release has left.
+// Such an operator has no index by time. When a window has become final, a pass over all keys finds the keys to remove. So the
+// state has the same format as any table's, and an execution's first pass also finds the keys that a backfill or an earlier
+// release has left.
 //
 //  1. The operator passes a watermark on only after its rows. So a watermark follows all rows of the windows before it.
 //  2. A pass runs after the operator has emitted the epoch's changes, so it retracts nothing.
 //  3. The end of input makes no window final.
 type byWindow struct {
-	timeOf  func(key []byte) int64
-	forgets bool
-	spared  int64 // it takes no rows of the windows before this time
+	timeOf  func(key []byte) int64 // returns the time of a key's window
+	forgets bool                   // passes run in this execution
+	spared  int64                  // the operator gets no rows of the windows before this time; see plan.Spared
 	sel     []int32
 
 	forgotten  int64 // nothing is left of the windows before this time
 	unfinished bool  // a pass continues in the next epoch
-	kept, rows int   // the keys that the last pass has left, and the rows since
+	kept, rows int   // the keys that the last pass has left, and the rows that have arrived since
 }
 
 func (b *Builder) newByWindow(n *dsl.Node) *byWindow {
@@ -43,7 +44,8 @@ func (b *Builder) newByWindow(n *dsl.Node) *byWindow {
 		return nil
 	}
 	w := &byWindow{timeOf: plan.KeyTime(n), spared: columnar.MinTime, forgotten: columnar.MinTime}
-	// In a backfill rows come from scans, which no watermark orders. A silent table has yet to emit its rows.
+	// In a backfill rows come from scans, which no watermark orders. A silent table (plan.Plan.Silent) has yet to emit its
+	// rows.
 	w.forgets = plan.Forgets(n) && b.env.Plan.Pipeline == nil && len(b.env.Plan.Silent) == 0
 	if b.env.Spared != nil {
 		if s, has := b.env.Spared(n); has {
@@ -53,7 +55,8 @@ func (b *Builder) newByWindow(n *dsl.Node) *byWindow {
 	return w
 }
 
-// admit returns the rows that the operator takes. One input of a join can have a window that is spared in the other.
+// admit returns b without the rows of spared windows. Such rows can arrive, because one input of a join can still have a window
+// that the other input can no longer complete.
 func (w *byWindow) admit(b *columnar.Batch) *columnar.Batch {
 	if w == nil {
 		return b
@@ -72,7 +75,7 @@ func (w *byWindow) admit(b *columnar.Batch) *columnar.Batch {
 // sweeping reports whether keys of final windows are left for later epochs.
 func (w *byWindow) sweeping() bool { return w != nil && w.unfinished }
 
-// forgetFinalWindows runs a pass if one is due. It is called after FlushEpoch has finished.
+// forgetFinalWindows removes the keys of final windows, if a pass is due. It is called after FlushEpoch has finished.
 func (t *task) forgetFinalWindows() error {
 	w := t.byWindow
 	if w == nil || !w.forgets {

@@ -8,8 +8,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// sparing leaves the spared windows out of an operator's results. The operator computes them from the rows that are
-// left, so none of those is late.
+// sparing leaves spared windows out of an operator's results. A window is spared if it is final and its input is partly gone,
+// so that the sinks have the only complete result; see plan.Spared. The operator still computes such windows from the rows that
+// are left, so none of those rows is late.
 type sparing struct {
 	node     *dsl.Node
 	complete int64 // see plan.Spared
@@ -22,7 +23,7 @@ func newSparing(n *dsl.Node, s plan.Spared) *sparing {
 }
 
 // sparingOf returns nil if an operator can emit no spared window in this execution.
-func (b *Builder) sparingOf(n *dsl.Node) *sparing {
+func (b *Builder) sparingOf(n *dsl.Node) *sparing { // sparingOf returns an operator's sparing, or nil if the operator cannot emit a spared window in this execution.
 	if b.env.Spared == nil || !plan.Windowed(n) || n.ByWindow != nil { // see byWindow.admit
 		return nil
 	}
@@ -33,7 +34,7 @@ func (b *Builder) sparingOf(n *dsl.Node) *sparing {
 	return newSparing(n, spared)
 }
 
-// WithoutSpared returns a function that passes an operator's results to emit, except those of spared windows.
+// WithoutSpared returns a function that passes an operator's results to emit, except the results of spared windows.
 func WithoutSpared(n *dsl.Node, s plan.Spared, emit func(*columnar.Batch) error) func(*columnar.Batch) error {
 	sparing := newSparing(n, s)
 	return func(b *columnar.Batch) error { return sparing.pass(b, emit) }

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitTime is a split's handle for event time. Package eventtime decides the watermark. This file passes it the events,
-// with the machine's time, and sends the watermark down the chain.
+// splitTime is a split's handle for event time. The embedded eventtime.Split decides the watermark; see eventtime's split.go
+// and split_idle.go. This file passes it the events, with the machine's time, and sends the watermark down the chain.
 type splitTime struct {
 	// The split's goroutine owns these:
 	*eventtime.Split
@@ -29,8 +29,8 @@ type splitTime struct {
 
 	// Any goroutine can read these:
 	seen     atomic.Int64                          // the watermark, for the tables that follow the split
-	disorder atomic.Int64                          // see disorder
-	advance  atomic.Pointer[eventtime.IdleAdvance] // nil before the first
+	disorder atomic.Int64                          // how far the watermark trails the rows; see watermark_disorder.go
+	advance  atomic.Pointer[eventtime.IdleAdvance] // the last idle advance; nil before the first
 
 	streamsAt int64 // the watermark of streams at the last AdvanceTables; the coordinator owns it
 }
@@ -103,7 +103,8 @@ func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) err
 	return s.sendWatermark()
 }
 
-// beginRead precedes the rows of a read. It must run before the split's position advances.
+// beginRead passes a read's watermark headers to eventtime.Sources.BeginRead, before the rows of that read. It must run before
+// the split's position advances.
 func (s *splitTask) beginRead() {
 	st := &s.time
 	if st.Progress() == nil && st.upstream == nil {
@@ -118,7 +119,8 @@ func (s *splitTask) beginRead() {
 	st.publishAdvance()
 }
 
-// endRead follows the rows of a read, and lets a split without further rows advance.
+// endRead is called after the rows of a read. It lets the watermark of a split without further rows advance; see
+// eventtime.Sources.EndRead.
 func (s *splitTask) endRead(atEnd bool) {
 	st := &s.time
 	read := eventtime.Read{AtEnd: atEnd, Partition: s.split.Partition, Position: s.position, OthersWait: s.shared.hasWaiting()}
@@ -163,7 +165,7 @@ func (s *splitTask) endIdleness() {
 	s.time.Wake()
 }
 
-// skipPause leaves the time since the task was paused out of the split's quiet time.
+// skipPause leaves a pause that began at since out of the time for which the split has been quiet.
 func (s *splitTask) skipPause(since time.Time) { s.time.SkipPause(time.Since(since)) }
 
 // followStreams lets a quiet table follow its streams, at a barrier.
@@ -175,7 +177,7 @@ func (s *splitTask) followStreams() error {
 	return s.sendWatermark()
 }
 
-// followIfEnded lets a split that has ended follow the others, if memory is short.
+// followIfEnded lets the watermark of a split that has ended follow the other splits, if memory is short.
 func (s *splitTask) followIfEnded() error {
 	st := &s.time
 	if !s.ended.Load() || !st.Follow(st.shared.endedTarget(st.Progress())) {
@@ -202,7 +204,7 @@ func (s *splitTask) sendWatermark() error {
 // joinedStreams holds the watermarks of the streams that a quiet table follows.
 type joinedStreams struct{ seen []*atomic.Int64 }
 
-// watermark returns their eventtime.LeastOfStreams.
+// watermark returns the eventtime.LeastOfStreams of the streams' watermarks.
 func (j *joinedStreams) watermark() int64 {
 	return eventtime.LeastOfStreams(func(yield func(int64) bool) {
 		for _, seen := range j.seen {

@@ -7,19 +7,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A split's watermark usually trails its newest row by the source's out_of_order. Behind another pipeline
-// and after a row from a fast clock, it does not. This file tells the parts that rely on that distance:
-// tables, which date a row by the rows before it, and sinks, which pass the watermark on.
+// A split's watermark usually trails its newest row by the source's out_of_order. The distance differs if the split follows an
+// upstream pipeline, and after a row from a producer with a fast clock. This file passes the real distance, the disorder, to
+// the parts that rely on it: tables, which date a row by the rows before it, and sinks, which write it into watermark headers.
 
 // disorder is how far a chain's watermark trails the event time that its input has reached, in microseconds.
 type disorder struct {
-	setting int64           // see plan.Plan.OutOfOrder
-	decided bool            // the chain has no plan.Plan.UndecidedSources
+	setting int64           // the configured distance; see plan.Plan.OutOfOrder
+	decided bool            // an operator has already set late rows aside; see plan.Plan.UndecidedSources
 	splits  []*atomic.Int64 // the disorder of each split that feeds the chain; MaxTime before its first row
 }
 
-// known returns the least disorder of the splits that have had rows, or MaxTime. Behind an operator that has set
-// late rows aside there is none.
+// known returns the least disorder of the splits that have had rows, or MaxTime. It returns 0 behind an operator that has set
+// late rows aside.
 func (d *disorder) known() int64 {
 	if d.decided {
 		return 0
@@ -31,7 +31,7 @@ func (d *disorder) known() int64 {
 	return least
 }
 
-// load is known, with the setting in place of MaxTime.
+// load returns the known disorder, or the configured distance if no split has had rows.
 func (d *disorder) load() int64 {
 	if least := d.known(); least != columnar.MaxTime {
 		return least
@@ -39,7 +39,7 @@ func (d *disorder) load() int64 {
 	return d.setting
 }
 
-// disorderOf returns the disorder of a new chain. The chains of an operator share theirs.
+// disorderOf returns the disorder of a new chain. The chains of a keyed operator share one disorder.
 func (b *Builder) disorderOf(head *dsl.Node) *disorder {
 	d := b.disorders[head]
 	if d == nil || head.Kind == dsl.Source {
@@ -49,7 +49,7 @@ func (b *Builder) disorderOf(head *dsl.Node) *disorder {
 	return d
 }
 
-// shareOrder lets the chains that get a split's rows with their own times see its disorder.
+// shareOrder shows a split's disorder to every chain that gets the split's rows with their original event times.
 func (b *Builder) shareOrder(t *splitTask) {
 	t.time.disorder.Store(columnar.MaxTime)
 	t.chain.disorder.splits = []*atomic.Int64{&t.time.disorder}
@@ -61,7 +61,9 @@ func (b *Builder) shareOrder(t *splitTask) {
 	}
 }
 
-// publishDisorder follows the clock's look at a read, and precedes the push of its rows. newestFast is the newest row of a fast clock before that read.
+// publishDisorder publishes the split's disorder, and marks its chain as shuffled if the rows' times no longer imply the
+// watermark. It runs after event times were assigned to a read, and before its rows are pushed. newestFast is the highest event
+// time from a fast clock before that read.
 func (s *splitTask) publishDisorder(newestFast int64) {
 	s.time.disorder.Store(s.time.Disorder())
 	follows := s.time.IsShuffled()

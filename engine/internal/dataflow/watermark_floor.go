@@ -13,10 +13,11 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// setFloors keeps final what the last epoch has left final, wherever the watermarks of this execution begin.
+// setFloors keeps committed results final, even if this execution's watermarks begin lower, as a new file's does. An operator's
+// floor is the event time up to which its results were committed.
 //
-// An operator that closes results by time gets no row for one that is closed; see exchange.Exchange.Floor. A table's
-// changes must never be late, nor dated before earlier ones, so their operator begins at its last watermark.
+// For an operator that closes results by time, a row for a closed result is late; see exchange.Exchange.Floor. A table's
+// changes must never be late, nor dated before earlier changes, so the operator that dates them begins at its last watermark.
 func (b *Builder) setFloors() {
 	for n, st := range b.stages {
 		at, known := b.env.Emitted(n)
@@ -31,7 +32,7 @@ func (b *Builder) setFloors() {
 				t.oldRows = oldRows{until: at, file: b.env.Plan.Graph.Path}
 			}
 		}
-		for _, changes := range plan.DatedBy(n) { // an earlier release has recorded only the windows behind them
+		for _, changes := range plan.DatedBy(n) { // an earlier release has recorded a time only for the windows downstream
 			for _, t := range b.stages[changes].tasks {
 				t.min.raise(at)
 			}
@@ -39,11 +40,11 @@ func (b *Builder) setFloors() {
 	}
 }
 
-// finalRows sums up rows that only an operator's floor has made late. Waiting longer would not have saved them, but a
-// rewind counts them.
+// finalRows sums up the rows that are late only because of an operator's floor. A larger out_of_order would not have saved
+// them, but a rewind counts them.
 type finalRows struct {
 	rows int64
-	// These are of the oldest:
+	// The operator, event time and split of the oldest row:
 	at    *dsl.Node
 	time  int64
 	split string // "" if unknown
@@ -63,7 +64,7 @@ func (f *finalRows) add(at *dsl.Node, b *columnar.Batch, rows []int32) {
 	}
 }
 
-// explain names the rows' origin and the remedy. file is the pipeline's, or "".
+// explain names the rows' origin and the remedy. file is the path of the pipeline's file, or "".
 func (f *finalRows) explain(file string) string {
 	return fmt.Sprintf("%s belong to results of %s that were already final; to count them, run %s", f.subject(), f.at.Name, f.rewind(file))
 }

@@ -14,19 +14,21 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// waitingResults connects a task with the clocks of its sources; see eventtime.Sources.ClockAt. At a barrier the task searches for
-// the last result that the clock has passed, and requests that watermark of the sources.
+// waitingResults lets a task's results close while its sources are silent, which means that all their splits are idle. Silent
+// sources have a silence clock, but advance only on request, so that as few rows as possible become late. At a barrier the task
+// searches for the last result that the clock has passed, and requests that result's watermark. The rules are in eventtime's
+// sources_clock.go.
 //
-// The task writes these fields only at a barrier, apart from current, so the coordinator can read them.
+// Apart from current, the task writes these fields only at a barrier, so the coordinator can read them.
 type waitingResults struct {
 	time   *sharedTime
-	delays eventtime.Delays // see plan.Plan.WatermarkDelays
-	tables eventtime.Delays // the plan.Plan.TableDelays of the tables that it can wait long for
+	delays eventtime.Delays // by source, how far the operator's watermark trails it; see plan.Plan.WatermarkDelays
+	tables eventtime.Delays // plan.Plan.TableDelays, for the tables for which awaitsTable is true
 
 	current   bool  // the operator has had no message since next was found
 	next      int64 // no result is due between requested and this watermark; MaxTime if none waits
-	requested int64
-	searched  int64 // the clock's time at the last barrier
+	requested int64 // the watermark that the task has requested of its sources, or MinTime
+	searched  int64 // the silence clock's time at the last barrier
 }
 
 func newWaitingResults(p *plan.Plan, n *dsl.Node, shared *sharedTime) *waitingResults {
@@ -38,7 +40,7 @@ func newWaitingResults(p *plan.Plan, n *dsl.Node, shared *sharedTime) *waitingRe
 	return &waitingResults{time: shared, delays: byName(p.WatermarkDelays(n)), tables: byName(tables), next: columnar.MaxTime, requested: columnar.MinTime, searched: columnar.MinTime}
 }
 
-// outdate accepts a nil receiver.
+// outdate records that the operator has had a message, so next must be found again. It accepts a nil receiver.
 func (w *waitingResults) outdate() {
 	if w != nil {
 		w.current = false
@@ -58,7 +60,8 @@ func (w *waitingResults) sourcesAt() (active, highest int64) {
 	return sources.ActiveAt(w.delays), sources.HighestAt(w.delays)
 }
 
-// findDue updates t.waiting at a barrier.
+// findDue finds at a barrier when the operator's next result is due, and requests the watermark for the results that the
+// silence clock has passed.
 func (t *task) findDue() error {
 	w := t.waiting
 	if w == nil {
@@ -76,7 +79,7 @@ func (t *task) findDue() error {
 	if w.searched == columnar.MinTime {
 		return nil
 	}
-	if plan.DatesChanges(t.node) { // a silent source must not backdate the changes that another one causes
+	if plan.DatesChanges(t.node) { // a silent source must not backdate the changes that another source causes
 		_, highest := w.sourcesAt()
 		w.requested = min(w.searched, highest)
 	} else if w.next <= w.searched {
@@ -102,7 +105,7 @@ func (t *task) nextDue() (due int64) {
 		return columnar.MaxTime
 	}
 	due = columnar.MinTime
-	_ = guard(t.node, func() error { // after a failure it cannot tell
+	_ = guard(t.node, func() error { // if the operator fails, due stays MinTime
 		switch op := t.op.(type) {
 		case operators.Forecaster:
 			due = op.NextDue()
@@ -127,7 +130,8 @@ func (t *task) searchDue(s *forecast.Search) error {
 // awaitsRequest reports whether the task has requested a watermark that it has not got yet.
 func (t *task) awaitsRequest() bool { return t.waiting != nil && t.waiting.requested > t.min.min }
 
-// SearchDue reports whether a clock may have passed a result, which only a barrier finds out.
+// SearchDue reports whether a silence clock may have passed a result. The coordinator must then end the epoch, since tasks
+// search only at a barrier.
 func (ex *Execution) SearchDue() bool {
 	return !ex.readingHalted() && slices.ContainsFunc(ex.tasks, func(t *task) bool {
 		w := t.waiting
@@ -172,7 +176,7 @@ func (ex *Execution) reportWaiting(acks *Acks) {
 	}
 	acks.Clocks = ex.build.time.lock().Clocks(time.Now())
 	ex.build.time.unlock()
-	if len(acks.Due) == 0 && ex.Link == nil { // nothing needs them
+	if len(acks.Due) == 0 && ex.Link == nil { // no result and no other shard needs the clocks
 		clear(acks.Clocks)
 	}
 }

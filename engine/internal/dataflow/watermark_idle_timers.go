@@ -14,12 +14,12 @@ import (
 // QuietTimes carries from one execution to the next how long each split has had no rows. Every new file begins an
 // execution, so timers that began with it might never reach event_time.idle.
 //
-// The time between executions does not count, since nobody looks for rows then. A split gets its time back only at the
-// same position, and once it has found again that it has caught up. A worker's shards share one QuietTimes.
+// The time between executions does not count, since no reader looks for rows then. A split gets its time back only at the same
+// position, and once it has caught up again; see eventtime's split_idle.go. A worker's shards share one QuietTimes.
 type QuietTimes struct {
 	mu     sync.Mutex
 	splits map[quietKey]quietSplit
-	last   map[int]*eventtime.Sources // by shard, that of the last execution
+	last   map[int]*eventtime.Sources // by shard, the Sources of the last execution
 }
 
 type quietKey struct {
@@ -29,7 +29,7 @@ type quietKey struct {
 
 type quietSplit struct {
 	shard    int
-	position uint64 // a hash
+	position uint64 // a hash of the split's position
 	quiet    time.Duration
 }
 
@@ -46,7 +46,7 @@ func (q *QuietTimes) of(source *dsl.Node, at Split) time.Duration {
 	return 0
 }
 
-// resume lets the clocks and histories of a shard continue.
+// resume lets a shard's silence clocks and watermark histories continue from its last execution. q can be nil.
 func (q *QuietTimes) resume(shard int, sources *eventtime.Sources) {
 	if q == nil {
 		return
@@ -58,7 +58,7 @@ func (q *QuietTimes) resume(shard int, sources *eventtime.Sources) {
 	}
 }
 
-// keep replaces a shard's times with those of an execution that has stopped.
+// keep stores the times of a shard's execution that has stopped, in place of the shard's earlier times. q can be nil.
 func (q *QuietTimes) keep(shard int, tasks []*splitTask, shared *sharedTime) {
 	if q == nil {
 		return
@@ -76,7 +76,7 @@ func (q *QuietTimes) keep(shard int, tasks []*splitTask, shared *sharedTime) {
 			}
 		})
 	}
-	shared.sources.Clocks(time.Now()) // takes their last readings
+	shared.sources.Clocks(time.Now()) // makes the clocks record their last readings
 	q.last[shard] = shared.sources
 }
 

@@ -17,36 +17,37 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// blameRows late rows behind one watermark suggest that a misdated row has set it, even if most rows are in time.
+// blameRows is how many late rows behind one watermark suggest that a misdated row has set that watermark, even if most rows
+// are in time: one hundred.
 const blameRows = 100
 
-// misdatedBy is how far a watermark must have jumped past the late rows before its row is suspect. Plain disorder
-// leaves hardly a gap, and a max_ahead that small would fail good rows.
+// misdatedBy is how far a watermark must have jumped past the late rows before the row that moved it is suspected of a wrong
+// date: one minute. Plain disorder leaves hardly a gap, and a smaller max_ahead would fail good rows.
 const misdatedBy = time.Minute
 
-// lateRows counts the late rows of one chain, each once however many operators refuse it. In a split's chain it
-// also finds the row that has moved the watermark past the most of them.
+// lateRows counts the late rows of one chain, and words the warning about them. A row counts once, however many operators find
+// it late. In a split's chain, lateRows also finds the row whose watermark has made the most rows late.
 type lateRows struct {
 	head  *dsl.Node
-	total *atomic.Int64 // of the shard
-	file  string        // the pipeline's
+	total *atomic.Int64 // the shard's count of late rows
+	file  string        // the path of the pipeline's file
 
 	idleLateness *idleLateness
-	split        *splitTask // nil unless the chain is that of a split which can be idle
+	split        *splitTask // the split that runs the chain, if it can become idle; otherwise nil
 
-	batch   []lateRow // of the head's batch that is passing through the chain
+	batch   []lateRow // the late rows of the batch that is passing through the chain
 	dropped []string  // the operators whose late rows no sink reads
-	port    string    // the side output that has the first of those rows
+	port    string    // the side output that has the first dropped row
 
-	rows, late int64        // since the chain was built
-	lost, kept int64        // since the last barrier
+	rows, late int64        // all rows and late rows, since the chain was built
+	lost, kept int64        // late rows since the last barrier: dropped, and read by a sink
 	leader     watermarkRow // the row with the split's highest event time
-	current    watermarkRow // that of the latest late row
-	worst      watermarkRow // since the last barrier
-	final      finalRows    // likewise
-	afterIdle  idleLateRows // likewise
-	oldest     int64        // likewise, the earliest event time
-	rewound    string       // likewise, a pipeline that has written rows behind its earlier watermark
+	current    watermarkRow // the row that has set the watermark of the latest late row
+	worst      watermarkRow // the row that has made the most rows late, since the last barrier
+	final      finalRows    // the rows behind an operator's floor, since the last barrier
+	afterIdle  idleLateRows // the rows that an idle advance has made late, since the last barrier
+	oldest     int64        // the earliest event time of a late row, since the last barrier
+	rewound    string       // an upstream pipeline that has gone back in event time since the last barrier, or ""
 }
 
 type lateRow struct {
@@ -58,13 +59,14 @@ type lateRow struct {
 // watermarkRow is a row that has moved the watermark.
 type watermarkRow struct {
 	time   int64
-	split  string // "" if this chain has not seen it
+	split  string // "" if this chain has not seen the row
 	offset int64
-	late   int64 // the rows that were late behind it
-	newest int64 // the highest event time among those
+	late   int64 // how many rows were late behind its watermark
+	newest int64 // the highest event time of those late rows
 }
 
-// add notes rows of b that are late at an input of an operator. kept is set if a sink reads them. See exchange.LateFunc for final.
+// add records rows of b that are late at an input of an operator. kept is set if a sink reads them. final holds the rows that
+// only the operator's floor has made late; see exchange.LateFunc.
 func (l *lateRows) add(at *dsl.Node, input int, b *columnar.Batch, rows, final []int32, kept bool) {
 	l.final.add(at, b, final)
 	if !kept && !slices.Contains(l.dropped, at.Name) {
@@ -87,7 +89,7 @@ func (l *lateRows) add(at *dsl.Node, input int, b *columnar.Batch, rows, final [
 	}
 }
 
-// endBatch counts the late rows of a batch of the head, which all branches have had.
+// endBatch counts the late rows of a batch of the chain's head, after all branches have processed that batch.
 func (l *lateRows) endBatch(b *columnar.Batch) {
 	l.rows += int64(b.Len())
 	slices.SortFunc(l.batch, func(a, b lateRow) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.time, b.time)) })
@@ -115,7 +117,7 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 	}
 }
 
-// blame adds a late row to the row that has set its watermark.
+// blame charges a late row to the row that has set its watermark.
 func (l *lateRows) blame(row lateRow, b *columnar.Batch) {
 	if l.head.EventTime == nil || row.watermark <= row.time {
 		return
@@ -131,7 +133,7 @@ func (l *lateRows) blame(row lateRow, b *columnar.Batch) {
 	}
 }
 
-// trackLeader notes the split's highest event time after a batch.
+// trackLeader remembers the row with the split's highest event time, after a batch.
 func (l *lateRows) trackLeader(highest int64, b *columnar.Batch) { l.leader = l.find(highest, b) }
 
 // find returns the row that has raised the highest event time to t, in b or before.
@@ -158,7 +160,8 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 	l.rewound = ""
 }
 
-// loss describes them by their main cause. It has no text if there are none, or only stragglers that a sink keeps.
+// loss describes the late rows since the last barrier by their main cause. The text is empty if no row was late, or only a few
+// rows that a sink keeps.
 func (l *lateRows) loss() monitor.Lost {
 	lost := monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Rows: l.lost, Oldest: eventtime.Time(l.oldest)}
 	most := 2*l.late > l.rows && l.worst.late > 0
@@ -194,7 +197,7 @@ func (l *lateRows) loss() monitor.Lost {
 	return lost
 }
 
-// explain names the worst mover, and the remedies.
+// explain names the row that has made the most rows late, and the remedies.
 func (l *lateRows) explain() string {
 	m := l.worst
 	dated := time.UnixMicro(m.time).UTC().Format(time.RFC3339Nano)

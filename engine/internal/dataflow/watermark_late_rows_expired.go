@@ -9,15 +9,15 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// oldRows counts the rows that reach an operator whose keys expire from behind the watermark of an earlier run, as those of
-// a new file can. They are not late, but the keys have expired without them.
+// oldRows counts the rows that reach an operator with expiring keys although they are behind the watermark of an earlier run,
+// as the rows of a new file can be. They are not late, but keys have already expired without them.
 type oldRows struct {
 	finalRows
-	until int64  // that watermark; MinTime in other operators
-	file  string // the pipeline's
+	until int64  // the earlier run's watermark; MinTime in other operators
+	file  string // the path of the pipeline's file
 }
 
-// checkOldRows counts those of a batch.
+// checkOldRows counts the rows of a batch that are behind the earlier run's watermark.
 func (t *task) checkOldRows(b *columnar.Batch) {
 	if t.min.min >= t.oldRows.until || b.EventTime == nil {
 		return
@@ -29,7 +29,7 @@ func (t *task) checkOldRows(b *columnar.Batch) {
 	}
 }
 
-// report adds those since the last barrier to the open epoch.
+// report adds a warning about the old rows since the last barrier to the open epoch.
 func (o *oldRows) report(lose func(monitor.Lost)) {
 	if o.rows == 0 {
 		return

@@ -12,17 +12,18 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// idleLateness tells the rows that are late after a pause of the input from those that are out of order. All chains of an
-// execution share it, so that one rewind counts the rows of all.
+// idleLateness tells rows that are late because their split was idle, and its watermark advanced without them, from rows that
+// are out of order. All chains of an execution share it, so that the rewind which the warning suggests covers the rows of all
+// chains.
 type idleLateness struct {
-	splits []*splitTask // that can be idle
+	splits []*splitTask // the splits that can become idle
 
-	mu     sync.Mutex
-	rows   int64
-	oldest int64 // no such row is earlier
+	mu     sync.Mutex // guards rows and oldest
+	rows   int64      // the rows that idle advances have made late in this execution
+	oldest int64      // none of those rows is earlier
 }
 
-// watch adds a split.
+// watch adds a split, if it can become idle.
 func (p *idleLateness) watch(t *splitTask) {
 	if !t.time.CanIdle() {
 		return
@@ -31,16 +32,17 @@ func (p *idleLateness) watch(t *splitTask) {
 	t.chain.late.split = t
 }
 
-// idleLateRows sums up such rows of one chain.
+// idleLateRows sums up the rows of one chain that an idle advance has made late.
 type idleLateRows struct {
 	rows int64
-	// These are of the oldest:
+	// The oldest of the rows, and where it came from:
 	row    lateRow
 	source *dsl.Node
-	split  string // in words; "" if unknown
+	split  string // the split as the warning names it; "" if unknown
 }
 
-// addIfAfterIdle reports whether an idle split has made a row late. Behind a keyed operator, any split may have.
+// addIfAfterIdle counts a late row, and returns true, if an idle advance has made it late. Behind a keyed operator, the advance
+// of any split can be the cause.
 func (l *lateRows) addIfAfterIdle(row lateRow) bool {
 	splits := l.idleLateness.splits
 	if l.head.Kind == dsl.Source {
@@ -70,7 +72,8 @@ func (l *lateRows) addIfAfterIdle(row lateRow) bool {
 	return true
 }
 
-// explain returns the cause and the remedies, and the number of such rows in the execution. file is the pipeline's, or "".
+// explain returns the cause and the remedies, and how many rows idle advances have made late in the execution. file is the path
+// of the pipeline's file, or "".
 func (p *idleLateness) explain(late idleLateRows, file string) (text string, rows int64) {
 	began := columnar.MinTime // splits that have yet to resume have no earlier rows
 	for _, s := range p.splits {

@@ -164,8 +164,8 @@ func (st *splitTime) endTurn() {
 	}
 }
 
-// outgrowsOption reports whether state in a larger budget has passed the size at which it would spill from a
-// budget of options.state_memory. Watermark alignment then treats that state as spilled.
+// outgrowsOption reports whether state, in a budget larger than options.state_memory, has passed four fifths of that option,
+// where it would otherwise spill. Watermark alignment then treats that state as spilled.
 func outgrowsOption(state State, option int64) bool {
 	used, limit := state.Memory()
 	return limit > option && used > option/5*4

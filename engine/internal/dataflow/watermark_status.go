@@ -11,12 +11,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// This file collects at a barrier what tells users why results wait; see monitor.Fronts.
+// This file collects, at a barrier, the facts from which the status explains why results wait; see monitor.WatermarkStatus and
+// eventtime's status.go.
 
-// behindAfter is how old a split's unread input must be to count as a backlog.
+// behindAfter is how old a split's unread input must be to count as a backlog: two seconds.
 const behindAfter = 2 * time.Second
 
-// reportWatermarkStatus adds the task's splits to the fronts of a barrier.
+// reportWatermarkStatus adds the task's splits to the WatermarkStatus of a barrier.
 func (s *splitTask) reportWatermarkStatus(acks *Acks) {
 	status, matters := s.time.SourceStatus()
 	if t := s.node.EventTime; t == nil || t.Arrival || !matters || s.released || s.ended.Load() {
@@ -33,7 +34,7 @@ func (s *splitTask) reportWatermarkStatus(acks *Acks) {
 	acks.WatermarkStatus.Add(s.node.Name, status)
 }
 
-// behindSince returns since when the task has had a backlog, or zero.
+// behindSince returns the time at which the task's backlog begins, or the zero time if it has no backlog.
 func (s *splitTask) behindSince() time.Time {
 	since := time.UnixMicro(max(s.asOf.at.Load(), s.asOf.began))
 	if time.Since(since) < behindAfter {
@@ -57,13 +58,13 @@ func (t *sharedTask) addSplits(status *eventtime.SourceStatus) {
 	}
 }
 
-// WatermarkStatus returns those of a complete barrier, with the watermarks that results need.
+// WatermarkStatus returns the status that a complete barrier has collected, and adds the watermarks that waiting results need.
 func (ex *Execution) WatermarkStatus(acks *Acks) monitor.WatermarkStatus {
 	status := acks.WatermarkStatus
 	status.Clocks = ex.clockWaits()
 	for _, f := range ex.build.env.Plan.Stages {
 		due, waits := acks.Due[f.Head]
-		if !waits || due == columnar.MinTime { // it cannot tell
+		if !waits || due == columnar.MinTime { // the operator cannot tell when a result is due
 			continue
 		}
 		due = max(due, eventtime.Add(acks.Reached[f.Head].Watermark, 1)) // a forecast can be early

@@ -13,11 +13,12 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// askEvery is how often a source asks for an upstream pipeline's committed watermark, while a split waits for it.
+// askEvery is how often a source asks for an upstream pipeline's committed watermark while a split waits for it: four times a
+// second.
 const askEvery = 250 * time.Millisecond
 
 // upstreamPoller asks the log how far the pipelines that write a source's topic have come. It has a goroutine of its own.
-// What the splits make of the answers is in eventtime's split_upstream.go.
+// eventtime's upstream_writers.go stores the answers, and its split_upstream.go has what the splits do with them.
 type upstreamPoller struct {
 	source connector.WatermarkSource
 	wakeup wait.Signal
@@ -26,7 +27,7 @@ type upstreamPoller struct {
 	writers eventtime.Writers // guarded by the lock of shared
 }
 
-// upstreamHeaders returns a source's reader if that can have watermark headers which concern the source, and otherwise nil.
+// upstreamHeaders returns r if it can find watermark headers that the source must follow, and otherwise nil.
 func upstreamHeaders(p *plan.Plan, n *dsl.Node, r connectors.Reader) connector.WatermarkReader {
 	reader, hasHeaders := r.(connector.WatermarkReader)
 	if !hasHeaders || n.EventTime == nil || byArrival(n) || p.IsTableSource(n) && !awaitsTable(p, n) {
@@ -44,8 +45,8 @@ func (b *Builder) upstreamPollerOf(n *dsl.Node, source connectors.Source) *upstr
 	return b.pollers[n]
 }
 
-// run asks about the writers that splits wait for, until ctx ends. It ignores errors, since the readers report a log that
-// cannot be reached.
+// run asks about the upstream pipelines that splits wait for, until ctx ends. It ignores errors, since the splits' readers
+// report a log that cannot be reached.
 func (u *upstreamPoller) run(ctx context.Context) error {
 	for {
 		select {
@@ -65,7 +66,7 @@ func (u *upstreamPoller) run(ctx context.Context) error {
 	}
 }
 
-// ask renews the answer about a writer, and returns it.
+// ask reads an upstream pipeline's committed watermark and the topic's end offsets, and stores and returns that answer.
 func (u *upstreamPoller) ask(ctx context.Context, writer sinkwatermark.Writer) (*eventtime.Answer, error) {
 	u.shared.lock()
 	question := u.writers.Ask(writer, time.Now())
