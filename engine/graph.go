@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -74,28 +73,4 @@ func (o *Options) completeForRewind(ctx context.Context, to time.Time) {
 	if last, err := checkWorkers(ctx, o.newPipeline().shard); err == nil && !last.running && !last.held {
 		o.Graph = together
 	}
-}
-
-// checkClaims finds the changefeeds that would take each other's place on a server.
-func checkClaims(ctx context.Context, o Options) (found []Fault) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	feeds, claimed := o.Graph.Changefeeds(), map[string]*dsl.Node{}
-	for _, feed := range feeds {
-		n := feed.Members[0]
-		if len(feeds) == 1 || n.Source.Changefeed.Claim == nil {
-			continue
-		}
-		switch claim, err := n.Source.Changefeed.Claim(ctx, o.env(n)); {
-		case err != nil: // the source's own check reports it
-		case claimed[claim] == nil:
-			claimed[claim] = n
-		default:
-			found = append(found, Fault{
-				Node: n, Problem: o.Graph.Hide(fmt.Sprintf("it needs %s, and so does source %s, which reaches the server in another way", claim, claimed[claim].Name)),
-				Fix: "give both the same address, so that they are read as one changefeed",
-			})
-		}
-	}
-	return found
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// ledgers holds the ledgers of the latest execution's sinks; see endofinput.go. The coordinator calls its
+// ledgers holds the ledgers of the latest execution's sinks; see epoch_flush.go. The coordinator calls its
 // methods while the tasks are paused.
 type ledgers struct {
 	commit.NopParticipant

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 )
 
-// role is a shard's right to commit; see fencing.go.
+// role is a shard's right to commit; see takeover_fencing.go.
 //
 // A worker's shard gets a group with Join, and a lease with Fence. Restore then makes it the owner, until a cut or
 // a failure disowns it, and it must take over again. A trial or a backfill has a private log, and owns that from the start.
