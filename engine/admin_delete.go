@@ -66,7 +66,7 @@ func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
 	for _, r := range d.rewinds {
 		switch err := overview.KeepRewind(ctx, d.client, r); {
 		case errors.Is(err, client.ErrNotAuthorized):
-			return d.needs.KeepingDenied(r.Topic+topicname.OutdatedSuffix, err)
+			return d.needs.OutdatedWriteDenied(r.Topic+topicname.OutdatedSuffix, err)
 		case err != nil:
 			return fmt.Errorf("record which records of topic %s are outdated: %w; nothing was deleted", r.Topic, err)
 		}

@@ -22,9 +22,9 @@ type PauseInfo = overview.PauseInfo
 const (
 	// holdTimeout is how long Hold waits for workers: for their last epoch, or for their sessions to expire.
 	holdTimeout = 2 * time.Minute
-	// deafTimeout is how long it waits for one that writes no reports, and so will not leave unless it is dead.
-	deafTimeout = 30 * time.Second
-	holdPoll    = 100 * time.Millisecond
+	// noReportTimeout is how long it waits for one that writes no reports, and so will not leave unless it is dead.
+	noReportTimeout = 30 * time.Second
+	holdPoll        = 100 * time.Millisecond
 	// undoTimeout bounds the release of a hold that has failed.
 	undoTimeout = 5 * time.Second
 )
@@ -115,8 +115,8 @@ func (h *hold) undo(ctx context.Context) error {
 	return h.release(ctx)
 }
 
-// stands reports whether nobody has ended or replaced the hold, or deleted the pipeline.
-func (h *hold) stands(ctx context.Context) (bool, error) {
+// inForce reports whether nobody has ended or replaced the hold, or deleted the pipeline.
+func (h *hold) inForce(ctx context.Context) (bool, error) {
 	err := h.topic.CatchUp(ctx, h.client)
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return false, nil
@@ -130,7 +130,7 @@ func (h *hold) release(ctx context.Context) error {
 }
 
 func (h *hold) replace(ctx context.Context, next statuslog.Order) error {
-	if stands, err := h.stands(ctx); !stands || err != nil {
+	if stands, err := h.inForce(ctx); !stands || err != nil {
 		return err
 	}
 	return h.topic.Write(ctx, h.client, statuslog.Entry{Key: statuslog.HoldKey, Value: next})
@@ -148,7 +148,7 @@ func awaitEmptyGroup(ctx context.Context, c *client.Client, topic *statuslog.Top
 		}
 		var names []string
 		for _, w := range workers {
-			if _, reports := topic.Board().Of(w.Name, w.Version); !reports && time.Since(began) > deafTimeout {
+			if _, reports := topic.Board().Of(w.Name, w.Version); !reports && time.Since(began) > noReportTimeout {
 				return fmt.Errorf("worker %s of pipeline %s cannot be paused: it is of an earlier release, or lacks read and write on the topic %s; stop it first", w.Name, name, topic.Name())
 			}
 			names = append(names, w.Name)

@@ -96,7 +96,7 @@ func TestAHoldEmptiesTheGroup(t *testing.T) {
 					case <-group.Leaving(): // of the membership before the hold
 						return false
 					default:
-						return len(group.look().Workers) == 2
+						return len(group.currentView().Workers) == 2
 					}
 				})
 			}

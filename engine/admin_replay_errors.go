@@ -35,7 +35,7 @@ const (
 // would do. It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorReplay, error) {
 	o.complete(ctx)
-	if err := startAdditions(ctx, o.Graph); err != nil {
+	if err := runOnStartHooks(ctx, o.Graph); err != nil {
 		return nil, err
 	}
 	p, c := plan.New(o.Graph), client.New(o.Cluster, client.Options{Logger: o.Logger})

@@ -56,7 +56,7 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 		}
 	}
 	// Release a31245e9 narrowed every join. Only that form can share its workers' shards, or take the rows between them.
-	if former := o.Graph.WithNarrowJoins(all); former != o.Graph && isShared(ctx, o, last, plan.New(former)) {
+	if former := o.Graph.WithNarrowJoins(all); former != o.Graph && sharedByWorkers(ctx, o, last, plan.New(former)) {
 		return former
 	}
 	return o.Graph
@@ -66,8 +66,8 @@ func isNarrow(n *dsl.Node) bool {
 	return n.Op != nil && operator.WholeLayout(n.Op.StateLayout) != n.Op.StateLayout
 }
 
-// isShared reports whether several workers run a plan, or have left it without a cut.
-func isShared(ctx context.Context, o Options, last *committed.Epoch, p *plan.Plan) bool {
+// sharedByWorkers reports whether several workers run a plan, or have left it without a cut.
+func sharedByWorkers(ctx context.Context, o Options, last *committed.Epoch, p *plan.Plan) bool {
 	if last.Layout.Distributed() {
 		return last.Layout.Shape == committed.Shape(p)
 	}

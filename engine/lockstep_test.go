@@ -36,7 +36,7 @@ func (s *spreadSite) spread(file string, session time.Duration) []*worker {
 		s.awaitShards(w, len(all))
 	}
 	index := func(w *worker) int {
-		return slices.Max(append(slices.Clone(w.membership.Load().group.look().Assigned), -1))
+		return slices.Max(append(slices.Clone(w.membership.Load().group.currentView().Assigned), -1))
 	}
 	testwait.Until(s.t, "a shard for each worker", func() bool { return !slices.ContainsFunc(all, func(w *worker) bool { return index(w) < 0 }) })
 	slices.SortFunc(all, func(a, b *worker) int { return index(a) - index(b) })

@@ -57,7 +57,7 @@ func Once(ctx context.Context, o OnceOptions) (_ Stats, err error) {
 	if err := o.checkSources(); err != nil {
 		return Stats{}, err
 	}
-	if err := startAdditions(ctx, o.Graph); err != nil {
+	if err := runOnStartHooks(ctx, o.Graph); err != nil {
 		return Stats{}, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -123,7 +123,7 @@ func Open(o Options) (*Pipeline, error) {
 	p.options.copies.Compare()
 	o.Graph.SetLogger(p.shard.Logger)
 	if err := p.shard.Open(); err != nil {
-		p.reportUnopened(err)
+		p.reportOpenFailure(err)
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
@@ -170,7 +170,7 @@ func (o *Options) setDefaults() {
 
 // newPipeline returns a pipeline whose sources and sinks are not open.
 func (o *Options) newPipeline() *Pipeline {
-	o.link()
+	o.linkCopies()
 	divided := o.plan()
 	g, logger := divided.Graph, o.Logger.With("pipeline", o.Graph.Name)
 	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace, leaveTimeout: defaultLeaveTimeout}, monitor.NewProgress(g, logger)
@@ -196,8 +196,8 @@ func (o *Options) newPipeline() *Pipeline {
 	return p
 }
 
-// link gives the sources of many tables and their sinks new links, which env then offers.
-func (o *Options) link() {
+// linkCopies gives the sources of many tables and their sinks new links, which env then offers.
+func (o *Options) linkCopies() {
 	rebuild := o.State.Rebuild
 	o.copies = copies.New(o.Graph, rebuild, slices.Contains(rebuild, AllOperators), o.env)
 }
@@ -250,7 +250,7 @@ const stopTimeout = 30 * time.Second
 // It reports the run in the topic NAME.pipeline-status, and does not return for a Pause or a Hold.
 func (p *Pipeline) Run(ctx context.Context) error {
 	p.reporter = p.startReporter(context.WithoutCancel(ctx))
-	if err := startAdditions(ctx, p.options.Graph); err != nil {
+	if err := runOnStartHooks(ctx, p.options.Graph); err != nil {
 		if ctx.Err() != nil { // the run was asked to end
 			err = nil
 		}

@@ -51,7 +51,7 @@ const checkTimeout = 20 * time.Second
 // requires only Graph.
 func Check(ctx context.Context, o Options) []Fault {
 	o.setDefaults()
-	o.link()
+	o.linkCopies()
 	found := make([][]Fault, len(o.Graph.Nodes))
 	var checks sync.WaitGroup
 	for i, n := range o.Graph.Nodes {
@@ -64,7 +64,7 @@ func Check(ctx context.Context, o Options) []Fault {
 		}
 	}
 	checks.Wait()
-	return append(slices.Concat(found...), checkClaims(ctx, o)...)
+	return append(slices.Concat(found...), checkChangefeedClaims(ctx, o)...)
 }
 
 func otherTargets(g *dsl.Graph, of *dsl.Node) (all connectors.OtherTargets) {
@@ -168,8 +168,8 @@ func leftovers(ctx context.Context, o Options) (all []string, err error) {
 	return all, err
 }
 
-// checkClaims finds the changefeeds that would take each other's place on a server.
-func checkClaims(ctx context.Context, o Options) (found []Fault) {
+// checkChangefeedClaims finds the changefeeds that would take each other's place on a server.
+func checkChangefeedClaims(ctx context.Context, o Options) (found []Fault) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	feeds, claimed := o.Graph.Changefeeds(), map[string]*dsl.Node{}

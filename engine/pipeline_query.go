@@ -82,7 +82,7 @@ func (p *Pipeline) locate(partition int32) *Owner {
 	if w == nil {
 		return nil
 	}
-	owner, group := &Owner{}, w.group.look()
+	owner, group := &Owner{}, w.group.currentView()
 	if l := w.group.Layout(); l.Distributed() && int(partition) < len(l.State) {
 		owner.Shard = int(l.State[partition])
 	}

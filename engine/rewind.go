@@ -76,7 +76,7 @@ func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		if superseded(err) {
-			if stands, unknown := h.stands(ctx); !stands && unknown == nil {
+			if stands, unknown := h.inForce(ctx); !stands && unknown == nil {
 				return fmt.Errorf("another rewind or a resume has taken pipeline %s over, so this rewind has ended unfinished; "+
 					"see `millrace pipeline status %[1]s`, and repeat it if you still need it", o.Graph.Name)
 			}
@@ -119,7 +119,7 @@ func (o *Options) reportLosses(ctx context.Context, s *shard.Shard, recount moni
 
 // asGuest calls do with a shard that has its sources and a worker's ACLs, but no sinks and no assignment from the group.
 func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) error) (err error) {
-	if err := startAdditions(ctx, o.Graph); err != nil {
+	if err := runOnStartHooks(ctx, o.Graph); err != nil {
 		return err
 	}
 	s := o.newPipeline().shard

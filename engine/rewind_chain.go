@@ -72,13 +72,13 @@ func RewindDownstream(ctx context.Context, o Options, to time.Time, why PauseInf
 //  4. All are released.
 type chain struct {
 	to        time.Time
-	directory *directory
-	members   []*member // each follows those that it reads
-	begun     bool      // a commit was tried
+	directory *readerDirectory
+	members   []*chainMember // each follows those that it reads
+	begun     bool           // a commit was tried
 }
 
-// member is one pipeline of a chain.
-type member struct {
+// chainMember is one pipeline of a chain.
+type chainMember struct {
 	Options
 	link upgrade.Link
 	hold *hold // nil until it is held
@@ -105,7 +105,7 @@ func findChain(ctx context.Context, first Options, to time.Time, reader ReaderOp
 	}
 	c := &chain{to: to, directory: d}
 	for _, o := range all {
-		m := &member{Options: o, link: upgrade.Link{Readers: d.readersOf(o.Graph.Nodes, nil), Cowriters: map[string][]string{}}}
+		m := &chainMember{Options: o, link: upgrade.Link{Readers: d.readersOf(o.Graph.Nodes, nil), Cowriters: map[string][]string{}}}
 		for topic := range writers {
 			m.link.Cowriters[topic] = slices.DeleteFunc(slices.Clone(writers[topic]), func(name string) bool { return name == o.Graph.Name })
 		}
@@ -280,7 +280,7 @@ func (c *chain) readsTable(i int) bool {
 }
 
 // awaitCatchUp waits until a writer has read its topics up to their present ends, unless it makes no progress.
-func (c *chain) awaitCatchUp(ctx context.Context, writer, reader *member) error {
+func (c *chain) awaitCatchUp(ctx context.Context, writer, reader *chainMember) error {
 	name, cl := writer.Graph.Name, writer.hold.client
 	var inputs []client.TopicPartition
 	for topic := range c.directory.reads[name] {

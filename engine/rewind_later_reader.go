@@ -111,13 +111,13 @@ func (r *runner) newRewindCheck() dataflow.RewindCheck {
 		if has, err := rewinds[i].HasRecords(ctx, s.client); !has { // the pipeline forgets such a rewind
 			return err
 		}
-		return s.missed(ctx, tag.Pipeline, rewinds[i])
+		return s.missedRewindError(ctx, tag.Pipeline, rewinds[i])
 	}
 }
 
-// missed returns the error of a pipeline that a writer's rewind has missed. It is transient, so that the workers continue
+// missedRewindError returns the error of a pipeline that a writer's rewind has missedRewindError. It is transient, so that the workers continue
 // by themselves after another rewind. That rewind finds the pipeline only if its last commit names the topic.
-func (s outdatedSearch) missed(ctx context.Context, writer string, rewind committed.ChainRewind) error {
+func (s outdatedSearch) missedRewindError(ctx context.Context, writer string, rewind committed.ChainRewind) error {
 	reads, err := overview.Reads(ctx, s.client, s.needs.Pipeline)
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, re
 		all = append(all, rewinds...)
 	}
 	if denied != nil {
-		return nil, s.needs.OutdatedDenied(topic, denied)
+		return nil, s.needs.OutdatedReadDenied(topic, denied)
 	}
 	return all, nil
 }

@@ -16,18 +16,18 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// directory tells which pipelines read which topics. It lacks the pipelines that ACLs hide from the caller.
-type directory struct {
+// readerDirectory tells which pipelines read which topics. It lacks the pipelines that ACLs hide from the caller.
+type readerDirectory struct {
 	cluster client.Cluster
 	reads   map[string]map[string]committed.Reading // by pipeline and topic
 }
 
-func readDirectory(ctx context.Context, cluster client.Cluster) (*directory, error) {
+func readDirectory(ctx context.Context, cluster client.Cluster) (*readerDirectory, error) {
 	names, err := ListPipelines(ctx, cluster)
 	if err != nil {
 		return nil, fmt.Errorf("list the pipelines: %w", err)
 	}
-	d, c := &directory{cluster, map[string]map[string]committed.Reading{}}, client.New(cluster, client.Options{})
+	d, c := &readerDirectory{cluster, map[string]map[string]committed.Reading{}}, client.New(cluster, client.Options{})
 	for _, name := range names {
 		if d.reads[name], err = overview.Reads(ctx, c, name); err != nil {
 			return nil, fmt.Errorf("find the topics that pipeline %s reads: %w", name, err)
@@ -38,7 +38,7 @@ func readDirectory(ctx context.Context, cluster client.Cluster) (*directory, err
 
 // readersOf returns the sorted names of the pipelines that read what some nodes write, by topic. counts, unless it is
 // nil, selects among the readers.
-func (d *directory) readersOf(nodes []*dsl.Node, counts func(sink *dsl.Node, how committed.Reading) bool) map[string][]string {
+func (d *readerDirectory) readersOf(nodes []*dsl.Node, counts func(sink *dsl.Node, how committed.Reading) bool) map[string][]string {
 	readers := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(d.reads)) {
 		for topic, how := range d.reads[name] {
@@ -69,7 +69,7 @@ func countsEachRecord(sink *dsl.Node, how committed.Reading) bool {
 }
 
 // ranEarlierRelease reports whether an earlier release has made the last commit of a reader whose splits topic the caller may read.
-func (d *directory) ranEarlierRelease(pipeline string) bool {
+func (d *readerDirectory) ranEarlierRelease(pipeline string) bool {
 	return slices.Contains(slices.Collect(maps.Values(d.reads[pipeline])), committed.UnknownReading)
 }
 
@@ -81,7 +81,7 @@ func namesIn(readers map[string][]string, except string) []string {
 }
 
 // writers returns the pipelines whose sinks name a topic, by topic.
-func (d *directory) writers(ctx context.Context) (map[string][]string, error) {
+func (d *readerDirectory) writers(ctx context.Context) (map[string][]string, error) {
 	writers := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(d.reads)) {
 		described, err := outputs.Read(ctx, d.cluster, name)
@@ -100,7 +100,7 @@ func (d *directory) writers(ctx context.Context) (map[string][]string, error) {
 }
 
 // downstreamOf returns a pipeline and all that read its results, however indirectly. Each follows those that it reads.
-func (d *directory) downstreamOf(first Options, open func(name string) (Options, error)) ([]Options, error) {
+func (d *readerDirectory) downstreamOf(first Options, open func(name string) (Options, error)) ([]Options, error) {
 	var order []Options
 	var visit func(o Options, path []string) error
 	visit = func(o Options, path []string) error {

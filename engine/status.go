@@ -88,8 +88,8 @@ func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err
 // reportTimeout bounds the report of a pipeline that could not be opened.
 const reportTimeout = 3 * time.Second
 
-// reportUnopened records why Open has failed.
-func (p *Pipeline) reportUnopened(cause error) {
+// reportOpenFailure records why Open has failed.
+func (p *Pipeline) reportOpenFailure(cause error) {
 	o := &p.options
 	if o.Cluster == nil || o.unreported {
 		return

@@ -54,7 +54,7 @@ const (
 
 // OpenTrial prepares a trial. The caller must Close it.
 func OpenTrial(ctx context.Context, o TrialOptions) (t *Trial, err error) {
-	if err := startAdditions(ctx, o.Graph); err != nil {
+	if err := runOnStartHooks(ctx, o.Graph); err != nil {
 		return nil, err
 	}
 	t, parallelism := &Trial{script: dataflow.NewScript(o.Graph, o.Sink, o.RowByRow, o.Seed)}, 1

@@ -32,13 +32,13 @@ type groupMembership struct {
 	background sync.WaitGroup
 	fenced     error // set by release if another process has taken the worker's name
 
-	mu      sync.Mutex
-	further map[int]*shard.Shard // that are running
-	failure error                // the first of any goroutine but its own
+	mu          sync.Mutex
+	otherShards map[int]*shard.Shard // that are running
+	failure     error                // the first of any goroutine but its own
 }
 
 func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *groupMembership {
-	w := &groupMembership{Pipeline: p, group: newWorkerGroup(p.shard.Version), policy: policy, ctx: ctx, further: map[int]*shard.Shard{}}
+	w := &groupMembership{Pipeline: p, group: newWorkerGroup(p.shard.Version), policy: policy, ctx: ctx, otherShards: map[int]*shard.Shard{}}
 	w.first = w.newRunner(p.shard)
 	w.first.await, w.first.reporter = w.awaitFirstShard, p.reporter
 	return w
@@ -119,7 +119,7 @@ func (w *groupMembership) awaitFirstShard(ctx context.Context) (*membership.Leas
 		return nil, err
 	}
 	lease, err := w.group.member.Assignment(0).Acquire(ctx, func() {
-		if len(w.group.look().Assigned) == 0 {
+		if len(w.group.currentView().Assigned) == 0 {
 			w.shard.Logger.Info("another worker runs the pipeline; standing by")
 		}
 		w.shard.StandBy(ctx)
@@ -127,12 +127,12 @@ func (w *groupMembership) awaitFirstShard(ctx context.Context) (*membership.Leas
 	if err != nil {
 		return nil, err
 	}
-	return lease, w.heed(ctx, w.reporter.Leading)
+	return lease, w.waitWhileHeld(ctx, w.reporter.Leading)
 }
 
-// heed reads the latest orders, and waits while they hold the pipeline. A holder gives its order and then waits for
+// waitWhileHeld reads the latest orders, and waits while they hold the pipeline. A holder gives its order and then waits for
 // an empty group, so a worker that has joined and then finds no hold cannot be overlooked.
-func (w *groupMembership) heed(ctx context.Context, read func(context.Context) error) error {
+func (w *groupMembership) waitWhileHeld(ctx context.Context, read func(context.Context) error) error {
 	if err := read(ctx); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 		}
 		return w.createTopics(ctx)
 	}
-	if err := w.heed(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next
+	if err := w.waitWhileHeld(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next
 		return err
 	}
 	err := upgrade.Check(ctx, s, w.policy)
@@ -178,7 +178,7 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 	if _, err := s.Discover(ctx); err != nil {
 		return err
 	}
-	if err := w.heed(ctx, w.reporter.Joining); err != nil {
+	if err := w.waitWhileHeld(ctx, w.reporter.Joining); err != nil {
 		return err
 	}
 	w.join()
@@ -197,7 +197,7 @@ func (w *groupMembership) createTopics(ctx context.Context) error {
 func (w *groupMembership) join() {
 	s, g := w.shard, w.options.Graph
 	warnOfNarrowJoins(g, s.Logger)
-	w.group.learn(s.Last.Layout)
+	w.group.observeLayout(s.Last.Layout)
 	w.group.join(membership.New(membership.Options{
 		Client: s.Client, Name: g.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: w.options.SessionTimeout, Logger: s.Logger,
 		Version: s.Version, Workers: w.workers(), Partitions: g.Options.StatePartitions, Stateless: len(s.Plan.Stages) == 0,
@@ -234,7 +234,7 @@ func (w *groupMembership) supervise() {
 		for _, index := range view.Assigned {
 			w.startShard(index, ended)
 		}
-		w.group.regrouped(view)
+		w.group.onViewChange(view)
 		select {
 		case <-changed:
 		case <-ended:
@@ -270,7 +270,7 @@ func (w *groupMembership) fail(err error) {
 func (w *groupMembership) watchLayout(ctx context.Context) {
 	const pause = 250 * time.Millisecond
 	for ctx.Err() == nil {
-		err := w.shard.Log.WatchLayout(ctx, w.group.learn)
+		err := w.shard.Log.WatchLayout(ctx, w.group.observeLayout)
 		if ctx.Err() == nil {
 			w.shard.Logger.Debug("could not follow the layout", "error", err) // shard 0 fails too, and shows that
 			_ = wait.For(ctx, pause)
@@ -282,18 +282,18 @@ func (w *groupMembership) watchLayout(ctx context.Context) {
 func (w *groupMembership) startShard(index int, ended wait.Signal) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if index == 0 || w.further[index] != nil {
+	if index == 0 || w.otherShards[index] != nil {
 		return
 	}
 	s := w.shard.NewSibling(index, spans.New(w.options.TracerProvider, w.options.Graph.Name))
-	w.further[index] = s
+	w.otherShards[index] = s
 	w.background.Go(func() {
 		if err := w.runShard(s); err != nil {
 			w.fail(fmt.Errorf("shard %d: %w", index, err))
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		delete(w.further, index)
+		delete(w.otherShards, index)
 		ended.Notify()
 	})
 }
@@ -301,7 +301,7 @@ func (w *groupMembership) startShard(index int, ended wait.Signal) {
 // runShard runs a shard other than 0 until the worker stops or loses the shard.
 func (w *groupMembership) runShard(s *shard.Shard) error {
 	r := w.newRunner(s)
-	r.await = r.awaitShare
+	r.await = r.awaitShardInLayout
 	defer s.Progress.Retire(s.Index)
 	err := s.Open()
 	if err == nil {
@@ -322,7 +322,7 @@ func (w *groupMembership) epoch() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	last := w.shard.Last.Number.Load()
-	for _, s := range w.further {
+	for _, s := range w.otherShards {
 		last = max(last, s.Last.Number.Load())
 	}
 	return last

@@ -50,18 +50,18 @@ func (g *workerGroup) Leaving() <-chan struct{} { return g.leaving }
 
 // Wanted implements shard.Group.
 func (g *workerGroup) Wanted() (shards int, version string) {
-	v := g.look()
+	v := g.currentView()
 	return v.Shards, cmp.Or(v.Version, g.version)
 }
 
 // Alone implements shard.Group.
-func (g *workerGroup) Alone() bool { return len(g.look().Workers) <= 1 }
+func (g *workerGroup) Alone() bool { return len(g.currentView().Workers) <= 1 }
 
-func (g *workerGroup) holds(shard int) bool { return slices.Contains(g.look().Assigned, shard) }
+func (g *workerGroup) holds(shard int) bool { return slices.Contains(g.currentView().Assigned, shard) }
 
 // Has implements shard.Group.
 func (g *workerGroup) Has(version string) bool {
-	return slices.ContainsFunc(g.look().Workers, func(w membership.Worker) bool { return w.Version == version })
+	return slices.ContainsFunc(g.currentView().Workers, func(w membership.Worker) bool { return w.Version == version })
 }
 
 // join makes a member the worker's.
@@ -71,8 +71,8 @@ func (g *workerGroup) join(m *membership.Member) {
 	g.member = m
 }
 
-// look returns the group as the member sees it now.
-func (g *workerGroup) look() membership.View {
+// currentView returns the group as the member sees it now.
+func (g *workerGroup) currentView() membership.View {
 	g.mu.Lock()
 	m := g.member
 	g.mu.Unlock()
@@ -83,8 +83,8 @@ func (g *workerGroup) look() membership.View {
 	return v
 }
 
-// learn takes note of a layout, unless a later one is known.
-func (g *workerGroup) learn(l *layout.Layout) {
+// observeLayout takes note of a layout, unless a later one is known.
+func (g *workerGroup) observeLayout(l *layout.Layout) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if layout.Newer(g.layout, l) == g.layout {
@@ -97,10 +97,10 @@ func (g *workerGroup) learn(l *layout.Layout) {
 	g.notify()
 }
 
-// regrouped is called after the view has changed.
-func (g *workerGroup) regrouped(v membership.View) {
+// onViewChange is called after the view has changed.
+func (g *workerGroup) onViewChange(v membership.View) {
 	if len(v.Assigned) == 0 {
-		g.rest()
+		g.disengage()
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -145,8 +145,8 @@ func (g *workerGroup) isEngaged() bool {
 	return g.engaged
 }
 
-// rest is called when no cut depends on this worker.
-func (g *workerGroup) rest() {
+// disengage is called when no cut depends on this worker.
+func (g *workerGroup) disengage() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.engaged = false

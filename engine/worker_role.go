@@ -17,7 +17,7 @@ func (p *Pipeline) Role() Role {
 	if w == nil {
 		return Role{Of: 1}
 	}
-	view, role := w.group.look(), Role{Of: w.group.Layout().Count()}
+	view, role := w.group.currentView(), Role{Of: w.group.Layout().Count()}
 	for _, index := range view.Assigned {
 		if index < role.Of {
 			role.Shards = append(role.Shards, index)

@@ -120,12 +120,12 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 		return err
 	}
 	found, work, err := upgrade.Review(ctx, r.Shard, r.policy)
-	r.group.learn(r.Last.Layout)
+	r.group.observeLayout(r.Last.Layout)
 	switch broken, layoutBroken := errors.AsType[*committed.BrokenLayout](err); {
 	case layoutBroken:
-		r.group.learn(broken.Layout)
+		r.group.observeLayout(broken.Layout)
 		now, err := r.AfterBrokenLayout(ctx, broken, upgrade.Resumes(r.policy))
-		r.group.learn(now)
+		r.group.observeLayout(now)
 		return err
 	case errors.Is(err, committed.ErrNoShare):
 		r.ended = expected.Epoch
@@ -174,7 +174,7 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 		}
 		return r.Restore(ctx)
 	}
-	r.group.rest()
+	r.group.disengage()
 	if last := r.Last.Layout; last != nil && last.Cut && last.Version != r.Version {
 		r.Logger.Warn("this worker's file replaces the version that ran last", "version", r.Version, "replaces", last.Version)
 	}
@@ -190,11 +190,11 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 			if !r.group.engage() {
 				return shard.ErrStopped
 			}
-			defer func() { r.group.learn(r.Last.Layout) }()
+			defer func() { r.group.observeLayout(r.Last.Layout) }()
 			return r.CommitLayout(ctx, next)
 		}
 	}
-	r.StayAlone()
+	r.RecordSingleShard()
 	if err := r.work.Rebuild(ctx, r.Shard); err != nil {
 		return err
 	}
@@ -217,15 +217,15 @@ func (r *runner) cut(ctx context.Context) error {
 	if err != nil {
 		return r.AfterTakeOver(ctx, err)
 	}
-	r.group.learn(now)
+	r.group.observeLayout(now)
 	if r.Index == 0 || !r.group.holds(0) {
-		r.group.rest()
+		r.group.disengage()
 	}
 	return nil
 }
 
-// awaitShare is runner.await for a shard other than 0, which also needs a layout that has it.
-func (r *runner) awaitShare(ctx context.Context) (*membership.Lease, error) {
+// awaitShardInLayout is runner.await for a shard other than 0, which also needs a layout that has it.
+func (r *runner) awaitShardInLayout(ctx context.Context) (*membership.Lease, error) {
 	for {
 		changed := r.group.changes()
 		if !r.group.holds(r.Index) {

@@ -51,11 +51,11 @@ type Options struct {
 // A worker that stopped its shards to rejoin would pause results whenever a standby comes or
 // goes. So a goroutine follows the group's rebalances, and the shards only see leases.
 type Member struct {
-	o     Options // Session belongs to the goroutine
-	name  string
-	setup layout.Setup
-	news  wait.Signal  // hasNews may be true
-	claim layout.Claim // Assigned and Generation of the last assignment; belongs to the goroutine
+	o             Options // Session belongs to the goroutine
+	name          string
+	setup         layout.Setup
+	maybeOutdated wait.Signal  // hasNews may be true
+	claim         layout.Claim // Assigned and Generation of the last assignment; belongs to the goroutine
 
 	mu        sync.Mutex // guards all below
 	group     *client.Group
@@ -85,8 +85,8 @@ type run struct {
 func New(o Options) *Member {
 	m := &Member{
 		o: o, name: nameOf(o.Name, o.Instance), layout: o.Layout.Summary(),
-		setup: layout.Setup{Version: o.Version, Console: o.Console, Workers: max(o.Workers, 1), Partitions: max(o.Partitions, 1), Stateless: o.Stateless},
-		news:  wait.NewSignal(), leases: map[int]*Lease{}, published: make(chan struct{}), viewChanged: make(chan struct{}),
+		setup:         layout.Setup{Version: o.Version, Console: o.Console, Workers: max(o.Workers, 1), Partitions: max(o.Partitions, 1), Stateless: o.Stateless},
+		maybeOutdated: wait.NewSignal(), leases: map[int]*Lease{}, published: make(chan struct{}), viewChanged: make(chan struct{}),
 	}
 	m.group = m.newGroup()
 	return m
@@ -174,10 +174,10 @@ func (m *Member) awaitEnd(ctx context.Context, gen *client.Generation) error {
 			return gen.Err()
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-m.news:
+		case <-m.maybeOutdated:
 		}
 		m.mu.Lock()
-		rejoin := m.hasNews()
+		rejoin := m.rosterOutdated()
 		m.mu.Unlock()
 		if rejoin {
 			return cmp.Or(gen.Err(), client.ErrRebalance)
@@ -231,7 +231,7 @@ func (m *Member) assignors(withReleased bool) []client.Assignor {
 		return []client.Assignor{own}
 	}
 	released := own
-	released.protocol = releasedProtocol
+	released.protocol = legacyProtocol
 	return []client.Assignor{own, released}
 }
 
@@ -241,7 +241,7 @@ func (m *Member) assignors(withReleased bool) []client.Assignor {
 func (m *Member) accept(gen *client.Generation) bool {
 	roster := readRoster(gen.Assignment)
 	if roster == nil {
-		roster = m.ownRoster(gen)
+		roster = m.impliedRoster(gen)
 	}
 	own, first := roster.Find(m.name), m.claim.Generation == 0
 	m.claim.Assigned, m.claim.Generation = own.Assigned, gen.Generation
@@ -255,8 +255,8 @@ func (m *Member) accept(gen *client.Generation) bool {
 	return true
 }
 
-// ownRoster returns the roster that a released leader implies: whoever has the partition has all shards.
-func (m *Member) ownRoster(gen *client.Generation) *layout.Roster {
+// impliedRoster returns the roster that a released leader implies: whoever has the partition has all shards.
+func (m *Member) impliedRoster(gen *client.Generation) *layout.Roster {
 	self := layout.Claim{Worker: layout.Worker{Name: m.name, Setup: m.setup}, Layout: m.claim.Layout}
 	if len(gen.Partitions) > 0 {
 		self.Assigned = []int{0}

@@ -20,8 +20,8 @@ import (
 
 const (
 	protocol = "millrace"
-	// releasedProtocol is the only one that released workers offer. They follow whatever the leader assigns.
-	releasedProtocol = "roundrobin"
+	// legacyProtocol is the only one that released workers offer. They follow whatever the leader assigns.
+	legacyProtocol = "roundrobin"
 
 	// maxUserData bounds decompressed user data. A worker takes about 150 bytes of a roster.
 	maxUserData = 1 << 20

@@ -61,8 +61,8 @@ func (m *Member) update(change func()) {
 	if m.roster == nil {
 		return
 	}
-	if m.hasNews() {
-		m.news.Notify()
+	if m.rosterOutdated() {
+		m.maybeOutdated.Notify()
 	}
 	running := layout.Newer(m.roster.Layout, m.layout).Count()
 	view := View{
@@ -79,8 +79,8 @@ func (m *Member) update(change func()) {
 	}
 }
 
-// hasNews reports whether the worker knows something that changes the roster. The caller holds mu.
-func (m *Member) hasNews() bool {
+// rosterOutdated reports whether the worker knows something that changes the roster. The caller holds mu.
+func (m *Member) rosterOutdated() bool {
 	own := m.roster.Find(m.name)
 	return m.roster.OutdatedBy(m.layout) || own.Cold && !m.roster.IsCold(own, m.warm)
 }

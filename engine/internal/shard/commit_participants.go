@@ -20,7 +20,7 @@ func (s *Shard) newCommitter() *commit.Committer {
 		&s.counters,
 		&s.redriver,
 		&s.peers,
-		&s.finalFlush,
+		&s.temporaryFlush,
 		&s.points,
 		s.ledgers,
 		s.sinks,

@@ -91,7 +91,7 @@ func (r *rewindPoints) findEnds(ctx context.Context) error {
 		case n.Sink.Topic != "":
 			topics = append(topics, n.Sink.Topic)
 		case n.Sink.TopicPrefix != "":
-			if err := r.findFamilyEnds(ctx, n); err != nil {
+			if err := r.findPrefixEnds(ctx, n); err != nil {
 				return err
 			}
 		}
@@ -108,8 +108,8 @@ func (r *rewindPoints) findEnds(ctx context.Context) error {
 	return nil
 }
 
-// findFamilyEnds is findEnds for a sink whose rows choose their topics.
-func (r *rewindPoints) findFamilyEnds(ctx context.Context, sink *dsl.Node) error {
+// findPrefixEnds is findEnds for a sink whose rows choose their topics.
+func (r *rewindPoints) findPrefixEnds(ctx context.Context, sink *dsl.Node) error {
 	listed, err := r.Client.ListTopics(ctx)
 	if err != nil {
 		return err
@@ -152,7 +152,7 @@ func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
 	if r.lags == nil || r.countEnds() > maxPointPartitions {
 		return nil
 	}
-	r.followWrites()
+	r.advanceEnds()
 	waits := slices.ContainsFunc(r.Plan.Stages, func(f *plan.Fragment) bool { return isLookup(f) && !e.Acks.Reached[f.Head].Loaded })
 	if e.Kind != commit.Tasks || e.Tentative || e.Acks.Waiting || waits {
 		r.open = nil
@@ -162,8 +162,8 @@ func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
 	return nil
 }
 
-// followWrites moves the ends past what the shard has written. It changes no slice, which points share.
-func (r *rewindPoints) followWrites() {
+// advanceEnds moves the ends past what the shard has written. It changes no slice, which points share.
+func (r *rewindPoints) advanceEnds() {
 	for topic, partitions := range r.txn.Topics() {
 		if !slices.ContainsFunc(r.Plan.Graph.Nodes, func(n *dsl.Node) bool { return plan.WritesTopic(n, topic) }) {
 			continue

@@ -40,7 +40,7 @@ func (s *Shard) Run(ctx context.Context) error {
 	if err := s.finishSteps(ctx); err != nil {
 		return err
 	}
-	if s.finalFlush.begun { // and finishSteps has completed it
+	if s.temporaryFlush.begun { // and finishSteps has completed it
 		s.Progress.Ended.Store(true)
 		return nil
 	}
@@ -67,11 +67,11 @@ func (s *Shard) Run(ctx context.Context) error {
 		if !s.Distributed() && !s.Unfinished() && s.redriver.requested() {
 			return errors.Join(errRedriveAsked, ex.Stop())
 		}
-		if s.Unfinished() || time.Since(s.discovery.looked) < s.Plan.DiscoverEvery() {
+		if s.Unfinished() || time.Since(s.discovery.listedAt) < s.Plan.DiscoverEvery() {
 			continue
 		}
-		s.discovery.looked = time.Now()
-		switch err := s.lookAround(ctx, splits); {
+		s.discovery.listedAt = time.Now()
+		switch err := s.checkForChanges(ctx, splits); {
 		case s.Distributed() && (errors.Is(err, errSplitsChanged) || errors.Is(err, errTargetRecreated)):
 			s.cuts.needed = true
 		case err != nil:
@@ -86,10 +86,10 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	if err != nil {
 		return nil, nil, err
 	}
-	s.forgetGone()
-	own := s.share(splits)
+	s.forgetGoneSplits()
+	own := s.ownSplits(splits)
 	s.trackPositions(own)
-	starts, err := s.starts(ctx, own)
+	starts, err := s.splitStarts(ctx, own)
 	if err == nil {
 		var needsCut bool
 		needsCut, err = s.redriver.addEntries(ctx, splits, starts)
@@ -109,7 +109,7 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	g.Throttle(s.Outboxes.Full())
 	s.txn.StartDeadline(s.EpochMax)
 	s.pause = pausing{}
-	s.followPause(g)
+	s.applyPause(g)
 	if !s.pause.on {
 		s.Progress.Life.Attempt(monitor.StatusRunning)
 	}
@@ -131,8 +131,8 @@ func (s *Shard) endExecution(ex *dataflow.Execution, cause error) error {
 	return err
 }
 
-// lookAround returns an error if the execution must end because the log or the splits have changed.
-func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
+// checkForChanges returns an error if the execution must end because the log or the splits have changed.
+func (s *Shard) checkForChanges(ctx context.Context, splits Splits) error {
 	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil || s.Index != 0 {
 		return err
 	}
@@ -147,7 +147,7 @@ func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
 	case !maps.EqualFunc(splits, now, slices.Equal):
 		return errSplitsChanged
 	default:
-		s.forgetGone()
+		s.forgetGoneSplits()
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	if err := s.awaitEpochEnd(ctx, ex); err != nil {
 		return false, err
 	}
-	s.followPause(ex)
+	s.applyPause(ex)
 	alone := !s.peers.Active() // among others, a shard ends only at a cut
 	stopping := alone && s.stopped(ctx)
 	ended := alone && ex.Ended()

@@ -43,7 +43,7 @@ func (s *Shard) endInput(ctx context.Context, ex *dataflow.Execution, e *dataflo
 	s.Reads.Close(s.Index) // what the end-of-input flush does to state is never committed
 	s.State.Finalize(true)
 	s.ledgers.finalize()
-	if err := s.Deliveries.awaitRoom(ctx, ex); err != nil {
+	if err := s.Deliveries.awaitOutboxSpace(ctx, ex); err != nil {
 		return err
 	}
 	// A fork returns to this checkpoint. The end of the run would write it anyway.
@@ -74,7 +74,7 @@ func (s *Shard) runEndFlush(ctx context.Context, ex *dataflow.Execution) error {
 	s.Commits.Tentative = !s.Plan.Temporary
 	for !s.outOfGrace(ctx) {
 		e := s.NextEpoch()
-		e.EndFlush, e.Scan = true, s.finalFlush.scan()
+		e.EndFlush, e.Scan = true, s.temporaryFlush.scan()
 		if err := s.endFlushStep(ctx, ex, e); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 		return err
 	}
 	s.released.advance(acks, false)
-	if len(acks.Unfinished) == 0 && !s.finalFlush.scansFollow() {
+	if len(acks.Unfinished) == 0 && !s.temporaryFlush.scansFollow() {
 		if e.Last, err = s.ledgers.finishEndFlush(ex); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 		s.ledgers.finalize()
 	}
 	s.epochSucceeded(ex, acks)
-	deliver := s.Deliveries.awaitRoom
+	deliver := s.Deliveries.awaitOutboxSpace
 	if e.Last {
 		s.Outboxes.SetEnded()
 		deliver = s.Deliveries.deliverAll

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
-// finalFlush is how far the end-of-input flush of temporary state has come.
+// temporaryFlush is how far the end-of-input flush of temporary state has come.
 //
 // No run will resume that state, so the flush changes it for good, and continues from its last commit after an
 // abort. It has these parts, each of which ends with an epoch that leaves no steps:
@@ -17,7 +17,7 @@ import (
 //  2. Each silent operator in turn emits its table, which may fill that of a later one.
 //
 // The ledgers then write the tables that they have held.
-type finalFlush struct {
+type temporaryFlush struct {
 	commit.NopParticipant
 	silent  []*dsl.Node // those that wait for a scan
 	begun   bool        // one of its epochs has committed
@@ -26,7 +26,7 @@ type finalFlush struct {
 }
 
 // scan returns the scan of the next epoch, if it has one.
-func (f *finalFlush) scan() dataflow.Scan {
+func (f *temporaryFlush) scan() dataflow.Scan {
 	if f.parts == 0 || f.parts > len(f.silent) {
 		return dataflow.Scan{}
 	}
@@ -34,10 +34,10 @@ func (f *finalFlush) scan() dataflow.Scan {
 }
 
 // scansFollow reports whether the present part is not the last.
-func (f *finalFlush) scansFollow() bool { return f.parts < len(f.silent) }
+func (f *temporaryFlush) scansFollow() bool { return f.parts < len(f.silent) }
 
 // Committed implements commit.Participant.
-func (f *finalFlush) Committed(_ context.Context, e *commit.Epoch) error {
+func (f *temporaryFlush) Committed(_ context.Context, e *commit.Epoch) error {
 	if !e.Acks.EndFlush || e.Tentative {
 		return nil
 	}

@@ -29,8 +29,8 @@ func (s *Shard) Paused() (bool, <-chan struct{}) {
 	return s.paused()
 }
 
-// followPause suspends the splits, or lets them read again. Call it before a barrier, which ends the reads in progress.
-func (s *Shard) followPause(ex *dataflow.Execution) {
+// applyPause suspends the splits, or lets them read again. Call it before a barrier, which ends the reads in progress.
+func (s *Shard) applyPause(ex *dataflow.Execution) {
 	if wanted, _ := s.Paused(); wanted != s.pause.on {
 		s.pause = pausing{on: wanted, left: s.epochsToPause()}
 		ex.Suspend(wanted)

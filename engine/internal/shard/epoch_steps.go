@@ -12,7 +12,7 @@ import (
 // finishSteps takes the steps that the last committed epoch has left, of operators or of an end-of-input flush, in an
 // execution that reads nothing. It returns ErrStopped if the run ends before they are done.
 func (s *Shard) finishSteps(ctx context.Context) error {
-	flushing := s.Last.EndFlush || s.finalFlush.begun
+	flushing := s.Last.EndFlush || s.temporaryFlush.begun
 	if s.Distributed() || !s.Unfinished() && !flushing { // a shard among others takes its steps in ordinary epochs
 		return nil
 	}

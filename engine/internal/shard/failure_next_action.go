@@ -22,7 +22,7 @@ type situation struct {
 	committed  bool // an epoch has committed since the pipeline was opened
 
 	// After an execution:
-	alone         bool // the shard has its log to itself, as in a backfill or a trial
+	privateLog    bool // the shard has its log to itself, as in a backfill or a trial
 	distributed   bool // it has peers, so its last epoch is that of a cut
 	leaseEnded    bool // the group has taken the pipeline from this worker
 	owned         bool // the epoch's outcome is known, and no other worker has committed
@@ -73,11 +73,11 @@ func nextAction(err error, s situation) action {
 	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errRedriveAsked)
 	needsReview := errors.Is(err, errTargetRecreated) || errors.Is(err, committed.ErrCompacted)
 	switch {
-	case is[*connectors.BrokenError](err) && !s.alone && s.owned:
+	case is[*connectors.BrokenError](err) && !s.privateLog && s.owned:
 		return reportBroken
-	case is[*connectors.BrokenError](err) && !s.alone && !s.stopping:
+	case is[*connectors.BrokenError](err) && !s.privateLog && !s.stopping:
 		return yield // a successor moves slots and markers too
-	case s.stopping && (regrouped || newInput) && s.owned && !s.alone && !s.distributed:
+	case s.stopping && (regrouped || newInput) && s.owned && !s.privateLog && !s.distributed:
 		return retry // no other worker has taken over, and none may come to deliver the rows that wait
 	case s.stopping && (regrouped || newInput || needsReview || is[*dataflow.Outage](err) || is[*dataflow.Overrun](err)):
 		return stopQuietly
@@ -89,7 +89,7 @@ func nextAction(err error, s situation) action {
 		return afterDiskFault(err)
 	case s.layoutBroken, needsReview:
 		return rejoin
-	case !regrouped && s.leaseEnded && !s.owned && !s.alone:
+	case !regrouped && s.leaseEnded && !s.owned && !s.privateLog:
 		return yield
 	case is[*dataflow.Overrun](err):
 		return repeatInParts
@@ -103,7 +103,7 @@ func nextAction(err error, s situation) action {
 		return rejoin // the take-over must load the state first
 	case is[*client.OffsetOutOfRangeError](err):
 		return afterOutOfRange(err, s)
-	case errors.Is(err, client.ErrTopicRecreated) && !s.alone && !s.wasOutOfRange:
+	case errors.Is(err, client.ErrTopicRecreated) && !s.privateLog && !s.wasOutOfRange:
 		return reviewInput // it may have been restored
 	case errors.Is(err, shuffle.ErrRecord) && !s.wasOutOfRange:
 		return reviewInput // a successor may have moved on
@@ -113,7 +113,7 @@ func nextAction(err error, s situation) action {
 		return skipFailingRow
 	case is[*dataflow.NodeFailure](err):
 		return findFailingRow
-	case regrouped && s.alone:
+	case regrouped && s.privateLog:
 		return rejoin // which only the pipeline around a backfill can
 	case regrouped:
 		return retry
@@ -161,7 +161,7 @@ func afterDenial(s situation) action {
 
 func afterOutOfRange(err error, s situation) action {
 	switch lost := as[*client.OffsetOutOfRangeError](err); {
-	case s.alone:
+	case s.privateLog:
 		return giveUp
 	case !s.wasOutOfRange:
 		return reviewInput // or find that a successor has moved on

@@ -26,7 +26,7 @@ func TestNextAction(t *testing.T) {
 		stopping    = situation{owned: true, stopping: true}
 		replaced    = situation{leaseEnded: true}
 		rejoined    = situation{owned: true, leaseEnded: true}
-		backfilling = situation{owned: true, alone: true}
+		backfilling = situation{owned: true, privateLog: true}
 		slow        = situation{owned: true, timedOut: true}
 		again       = situation{owned: true, wasOutOfRange: true}
 		starting    = situation{takingOver: true}

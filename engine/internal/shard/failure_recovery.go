@@ -19,7 +19,7 @@ import (
 // AfterTakeOver handles the failure of a take-over. It returns nil if the caller should try again.
 func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
 	s.failures++
-	return s.take(ctx, nextAction(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0}), err, 0)
+	return s.performAction(ctx, nextAction(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0}), err, 0)
 }
 
 // AfterFailure ends the epoch of a failed execution. It returns nil if the caller should try again:
@@ -50,15 +50,15 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 		s.disown()
 	}
 	layoutBroken := s.layoutBroken(ctx)
-	return s.take(ctx, nextAction(err, situation{
+	return s.performAction(ctx, nextAction(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
-		alone: s.assignment == nil, distributed: s.Distributed(), leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
+		privateLog: s.assignment == nil, distributed: s.Distributed(), leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
 		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
 	}), err, written)
 }
 
-// take takes an action after err. written is how many of the epoch's bytes the log has acknowledged.
-func (s *Shard) take(ctx context.Context, next action, err error, written int64) error {
+// performAction takes an action after err. written is how many of the epoch's bytes the log has acknowledged.
+func (s *Shard) performAction(ctx context.Context, next action, err error, written int64) error {
 	joined := s.lease != nil && s.txn.Log != nil
 	name := s.Plan.Graph.Name
 	switch next {
@@ -124,7 +124,7 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 		if err := s.rewriteChangelog(ctx, as[*committed.ChangelogLoss](err)); err != nil {
 			s.disown()
 			if errors.Is(err, statestore.ErrDisk) {
-				return s.take(ctx, afterDiskFault(err), err, 0)
+				return s.performAction(ctx, afterDiskFault(err), err, 0)
 			}
 			return s.backOff(ctx, err)
 		}
@@ -166,8 +166,8 @@ func (s *Shard) replacedMeanwhile(ctx context.Context) bool {
 	return errors.Is(err, membership.ErrReplaced) || err == nil && lease != s.lease
 }
 
-// retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
-func (s *Shard) retrying(cause error, failures int) time.Duration {
+// reportRetry reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
+func (s *Shard) reportRetry(cause error, failures int) time.Duration {
 	pause := wait.Backoff{First: 10 * time.Millisecond, Max: 10 * time.Second}.Delay(failures)
 	s.Logger.Warn("the pipeline failed; retrying", "error", oneLine.Replace(cause.Error()), "wait", pause)
 	s.Progress.Life.Set(monitor.StatusRetrying, s.Plan.Graph.Hide(cause.Error()))
@@ -176,7 +176,7 @@ func (s *Shard) retrying(cause error, failures int) time.Duration {
 
 // backOff waits before a retry.
 func (s *Shard) backOff(ctx context.Context, cause error) error {
-	t := time.NewTimer(s.retrying(cause, s.failures))
+	t := time.NewTimer(s.reportRetry(cause, s.failures))
 	defer t.Stop()
 	select {
 	case <-t.C:

@@ -58,7 +58,7 @@ func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.N
 			}
 			continue
 		}
-		source, id := r.hostOf(e, listed)
+		source, id := r.splitFor(e, listed)
 		if i := slices.IndexFunc(own[source], func(at dataflow.Split) bool { return at.ID == id }); i >= 0 {
 			own[source][i].Entries = append(own[source][i].Entries, e)
 			r.left++
@@ -78,8 +78,8 @@ func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.N
 	return needsCut, nil
 }
 
-// hostOf returns the split whose task takes an entry: its own, unless that is gone.
-func (r *redriver) hostOf(e *redrive.Entry, listed Splits) (source *dsl.Node, split string) {
+// splitFor returns the split whose task takes an entry: its own, unless that is gone.
+func (r *redriver) splitFor(e *redrive.Entry, listed Splits) (source *dsl.Node, split string) {
 	if source = e.Source; source == nil {
 		source = r.Plan.Sources[0].Head // only to commit the refusal
 	}
@@ -160,24 +160,24 @@ func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writ
 		return w
 	}
 	stamp := s.stamp
-	return letterWriter{w, w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
+	return deadLetterWriter{w, w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
 }
 
-// letterWriter adds a stamp to each record.
-type letterWriter struct {
+// deadLetterWriter adds a stamp to each record.
+type deadLetterWriter struct {
 	dataflow.Writer
 	task  *commit.TaskWriter // not embedded, or its AppendAll would bypass the stamp
 	stamp func() client.Header
 }
 
 // Append implements connectors.LogWriter.
-func (w letterWriter) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
+func (w deadLetterWriter) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
 	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, nil)
 }
 
 // AppendWithHeaders implements connectors.HeaderWriter.
-func (w letterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
+func (w deadLetterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
 	return w.task.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
 }
 
-var _ connectors.HeaderWriter = letterWriter{}
+var _ connectors.HeaderWriter = deadLetterWriter{}

@@ -14,7 +14,7 @@ import (
 // Remedy returns what the user can do about a verdict on a source or sink. Its flags also cover the other
 // stale sources that share the verdict.
 func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) string {
-	tables, gap := sharersOf(p, n, v, stale)
+	tables, gap := sourcesWithVerdict(p, n, v, stale)
 	var text string
 	switch _, temporary := connectors.Service[connectors.TemporaryLog](env); {
 	case temporary:
@@ -53,8 +53,8 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 	return text
 }
 
-// sharersOf returns the tables among the sources with the verdict on n, and whether any of those sources needs --accept-gap.
-func sharersOf(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) (tables []*dsl.Node, gap bool) {
+// sourcesWithVerdict returns the tables among the sources with the verdict on n, and whether any of those sources needs --accept-gap.
+func sourcesWithVerdict(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) (tables []*dsl.Node, gap bool) {
 	for _, o := range p.Graph.Nodes {
 		if o.Kind != dsl.Source || o != n && (v.Shared == "" || stale[o].Shared != v.Shared) {
 			continue

@@ -131,7 +131,7 @@ func (d doubtsOf) Doubt(reason string) {
 	d.all.reported[d.node] = cmp.Or(d.all.reported[d.node], reason)
 }
 
-func (d *doubts) take() map[*dsl.Node]string {
+func (d *doubts) drainReported() map[*dsl.Node]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	reported := d.reported
@@ -141,7 +141,7 @@ func (d *doubts) take() map[*dsl.Node]string {
 
 // collect warns of each node that has become doubtful, and hands its verdict to the next epoch.
 func (d *doubts) collect() {
-	for n, reason := range d.take() {
+	for n, reason := range d.drainReported() {
 		v := connectors.Verdict{Reason: reason}
 		if d.last.OutsideVerdict(n).Reason == "" {
 			d.last.SetOutsideVerdict(n, v)

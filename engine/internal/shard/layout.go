@@ -67,10 +67,10 @@ func (s *Shard) prepareDistributed(ctx context.Context, next *layout.Layout) err
 		err = s.Log.PrepareDistributed(ctx, next)
 	}
 	if err == nil {
-		err = s.initShardIDs(ctx, max(s.cuts.allowed, 1), next.Shards) // to see that they are allowed
+		err = s.initShardIDs(ctx, max(s.cuts.allowedShards, 1), next.Shards) // to see that they are allowed
 	}
 	if err == nil {
-		s.cuts.allowed = max(s.cuts.allowed, next.Shards)
+		s.cuts.allowedShards = max(s.cuts.allowedShards, next.Shards)
 	}
 	return s.Rights.explain(ctx, needs, err)
 }
@@ -98,7 +98,7 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	if err != nil {
 		return err
 	}
-	splits, err := s.starts(ctx, listed)
+	splits, err := s.splitStarts(ctx, listed)
 	if err != nil {
 		return err
 	}
@@ -125,16 +125,16 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	return err
 }
 
-// StayAlone makes the next epoch record that the pipeline has one shard, if the layout still says otherwise.
-func (s *Shard) StayAlone() {
+// RecordSingleShard makes the next epoch record that the pipeline has one shard, if the layout still says otherwise.
+func (s *Shard) RecordSingleShard() {
 	of := s.Last.Layout
 	if shards, _ := s.group.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
 		s.Last.ChangeLayout(&layout.Layout{Shards: 1, Version: s.Version})
 	}
 }
 
-// share returns the splits that the layout gives to this shard. A split that it gives to none needs a cut.
-func (s *Shard) share(listed Splits) Splits {
+// ownSplits returns the splits that the layout gives to this shard. A split that it gives to none needs a cut.
+func (s *Shard) ownSplits(listed Splits) Splits {
 	if !s.Distributed() {
 		return listed
 	}

@@ -70,11 +70,11 @@ func (s *Shard) planLossyRecovery(ctx context.Context, log *committed.Log, b *co
 	return recovery, recovery.Refusal(policy)
 }
 
-// outlivedEvery is how often a shard that waits for the others looks whether they will never come.
-const outlivedEvery = time.Second
+// layoutCheckEvery is how often a shard that waits for the others looks whether they will never come.
+const layoutCheckEvery = time.Second
 
-// outlived reports whether the shard's layout is known to be broken or over.
-func (s *Shard) outlived() bool {
+// layoutSuperseded reports whether the shard's layout is known to be broken or over.
+func (s *Shard) layoutSuperseded() bool {
 	return layout.Newer(s.Last.Layout, s.group.Layout()) != s.Last.Layout
 }
 

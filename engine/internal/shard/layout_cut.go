@@ -34,15 +34,15 @@ type Group interface {
 	Layout() *layout.Layout
 }
 
-// cuts is what a shard remembers about the next cut.
-type cuts struct {
-	needed     bool      // the layout lacks a split, a loss must be recorded, or lookups must load their tables again
-	suspended  bool      // see Shard.Suspend
-	parked     bool      // the state has been parked, and not loaded since
-	delivering time.Time // since when deliveries have delayed it
-	refused    time.Time // when the log last refused what a layout of several shards needs
-	refusal    string    // as it was reported
-	allowed    int       // the shards whose transactional IDs are known to be allowed
+// cutState is what a shard remembers about the next cut.
+type cutState struct {
+	needed        bool      // the layout lacks a split, a loss must be recorded, or lookups must load their tables again
+	suspended     bool      // see Shard.Suspend
+	parked        bool      // the state has been parked, and not loaded since
+	delivering    time.Time // since when deliveries have delayed it
+	refused       time.Time // when the log last refused what a layout of several shards needs
+	refusal       string    // as it was reported
+	allowedShards int       // the shards whose transactional IDs are known to be allowed
 
 	readsNothing bool // before the cut; see Shard.DrainAfter and Shard.share
 }

@@ -30,7 +30,7 @@ func (s *Shard) barrier(ctx context.Context, ex *dataflow.Execution, e *dataflow
 	if s.peers.Heard.All&exchange.Quiet != 0 {
 		return nil, ErrCut
 	}
-	if rests, err := s.rest(ex, e); rests || err != nil {
+	if rests, err := s.skipIdleCommit(ex, e); rests || err != nil {
 		return nil, err
 	}
 	acks, err := ex.EndBarrier()
@@ -48,12 +48,12 @@ func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 		return ErrStopped
 	}
 	if s.peers.Heard != nil { // it has rested
-		if s.outlived() {
+		if s.layoutSuperseded() {
 			return ErrCut
 		}
 		return s.Stores.Err()
 	}
-	look := time.NewTicker(outlivedEvery)
+	look := time.NewTicker(layoutCheckEvery)
 	defer look.Stop()
 	for {
 		select {
@@ -61,7 +61,7 @@ func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 			ex.Link.Accept(s.peers.Heard)
 			return nil
 		case <-look.C:
-			if s.outlived() {
+			if s.layoutSuperseded() {
 				return ErrCut
 			}
 		case <-s.stop:
@@ -78,8 +78,8 @@ func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 	}
 }
 
-// rest reports whether the open epoch, whose barrier has begun, stays open. Its splits then continue.
-func (s *Shard) rest(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
+// skipIdleCommit reports whether the open epoch, whose barrier has begun, stays open. Its splits then continue.
+func (s *Shard) skipIdleCommit(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
 	if !s.peers.MayRest(s.condition(), time.Since(s.lastCommit.at)) || ex.UntilClockChange() == 0 || ex.SearchDue() {
 		return false, nil
 	}

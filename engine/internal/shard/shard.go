@@ -112,23 +112,23 @@ type Shard struct {
 	failedRows *redrive.Failures              // nil unless the shard is a backfill
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
 
-	open         openEpoch
-	discovery    discovery
-	budget       commit.Budget
-	pacer        *fetchpace.Pacer
-	overrun      int64 // see dataflow.Env
-	firstAttempt firstAttempt
-	endFlush     endFlush
-	finalFlush   finalFlush
-	peers        lockstep.Peers
-	cuts         cuts
-	paused       func() (bool, <-chan struct{}) // see Orders; nil outside a worker
-	pause        pausing
-	released     releasedSplits
-	quiet        *dataflow.QuietTimes
-	unread       dataflow.Unread
-	lastCommit   lastCommit
-	outOfRange   uint64 // the last epoch in which an offset was not in the log
+	open           openEpoch
+	discovery      discovery
+	budget         commit.Budget
+	pacer          *fetchpace.Pacer
+	overrun        int64 // see dataflow.Env
+	firstAttempt   firstAttempt
+	endFlush       endFlush
+	temporaryFlush temporaryFlush
+	peers          lockstep.Peers
+	cuts           cutState
+	paused         func() (bool, <-chan struct{}) // see Orders; nil outside a worker
+	pause          pausing
+	released       releasedSplits
+	quiet          *dataflow.QuietTimes
+	unread         dataflow.Unread
+	lastCommit     lastCommit
+	outOfRange     uint64 // the last epoch in which an offset was not in the log
 
 	createdTopics bool // CreateTopics has succeeded
 }
@@ -155,7 +155,7 @@ func New(o Options) *Shard {
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
 		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
-	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
+	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.reportRetry}
 	s.ledgers, s.counters.progress = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.points = rewindPoints{Options: &s.Options, txn: s.txn, last: s.Last}
@@ -163,7 +163,7 @@ func New(o Options) *Shard {
 	s.peers.Env = lockstep.Env{
 		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
 	}
-	s.finalFlush.silent = slices.DeleteFunc(slices.Clone(o.Plan.Silent), func(n *dsl.Node) bool { return !plan.Scannable(n) })
+	s.temporaryFlush.silent = slices.DeleteFunc(slices.Clone(o.Plan.Silent), func(n *dsl.Node) bool { return !plan.Scannable(n) })
 	s.Commits = s.newCommitter()
 	s.Deliveries = &Deliveries{Grace: defaultDeliveryGrace, outboxes: s.Outboxes, commits: s.Commits, role: &s.role, stopRequest: &s.stopRequest, logger: o.Logger}
 	return s
@@ -276,7 +276,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 
 // Build builds an execution from the committed positions and state. It reads each source by itself.
 func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Execution, error) {
-	splits, err := s.starts(ctx, listed)
+	splits, err := s.splitStarts(ctx, listed)
 	if err != nil {
 		return nil, err
 	}
@@ -301,8 +301,8 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	return dataflow.Build(ctx, env, splits)
 }
 
-// starts returns where each split begins, or continues.
-func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]dataflow.Split, error) {
+// splitStarts returns where each split begins, or continues.
+func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][]dataflow.Split, error) {
 	splits := map[*dsl.Node][]dataflow.Split{}
 	for _, f := range s.Plan.Sources {
 		n := f.Head

@@ -16,8 +16,8 @@ import (
 // defaultDeliveryGrace leaves a third of the time that a stop may take to the last commits.
 const defaultDeliveryGrace = 20 * time.Second
 
-// quietWait is how long a stop waits for healthy sinks without a message.
-const quietWait = 2 * time.Second
+// unloggedStopWait is how long a stop waits for healthy sinks without a message.
+const unloggedStopWait = 2 * time.Second
 
 // rejecter writes the error rows of a delivery: an execution whose tasks are paused, or a builder.
 type rejecter interface {
@@ -39,8 +39,8 @@ type Deliveries struct {
 	logger   *slog.Logger
 }
 
-// awaitRoom delivers until no outbox is full, or the run is asked to end.
-func (d *Deliveries) awaitRoom(ctx context.Context, r rejecter) error {
+// awaitOutboxSpace delivers until no outbox is full, or the run is asked to end.
+func (d *Deliveries) awaitOutboxSpace(ctx context.Context, r rejecter) error {
 	return d.deliverWhile(ctx, r, func() bool { return d.outboxes.Full() && !d.stopped(ctx) })
 }
 
@@ -73,7 +73,7 @@ func (d *Deliveries) fate() string {
 
 // announceWait logs what a stop waits for, if there is an outage or the wait is long. It reports whether it has.
 func (d *Deliveries) announceWait(ctx context.Context) bool {
-	if !d.stopped(ctx) || d.stoppedFor(ctx) < quietWait && d.commits.Progress.Status() != monitor.StatusRetrying {
+	if !d.stopped(ctx) || d.stoppedFor(ctx) < unloggedStopWait && d.commits.Progress.Status() != monitor.StatusRetrying {
 		return false
 	}
 	d.logger.Warn("waiting for rows to be delivered before stopping or restarting; to quit now, interrupt twice: the rows "+d.fate(),

@@ -60,7 +60,7 @@ func (e SinkEpochs) Next(ctx context.Context) error {
 	if err := e.Commit(ctx); err != nil {
 		return err
 	}
-	if err := e.deliveries.awaitRoom(ctx, e); err != nil || !e.deliveries.stopped(ctx) {
+	if err := e.deliveries.awaitOutboxSpace(ctx, e); err != nil || !e.deliveries.stopped(ctx) {
 		e.commits.Begin()
 		return err
 	}

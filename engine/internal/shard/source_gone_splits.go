@@ -5,8 +5,8 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// forgetGone makes the next epoch forget the splits that are gone. The execution must have those of the last Discover.
-func (s *Shard) forgetGone() {
+// forgetGoneSplits makes the next epoch forget the splits that are gone. The execution must have those of the last Discover.
+func (s *Shard) forgetGoneSplits() {
 	var all []committed.Forgotten
 	for n, source := range s.Sources {
 		if f, ok := source.(connector.Forgetter); ok {

@@ -20,13 +20,13 @@ import (
 
 // discovery is what an execution knows of its sources' splits.
 type discovery struct {
-	looked    time.Time // when it last listed all splits
+	listedAt  time.Time // when it last listed all splits
 	confirmed Splits    // the partitions that each commit confirms
 }
 
 // newDiscovery returns the discovery of an execution that has listed its splits.
 func newDiscovery(p *plan.Plan, listed Splits) discovery {
-	d := discovery{looked: time.Now(), confirmed: Splits{}}
+	d := discovery{listedAt: time.Now(), confirmed: Splits{}}
 	usesTime := func(n *dsl.Node) bool { return n.EventTime != nil || n.Op != nil && n.Op.ReadsClock }
 	if !slices.ContainsFunc(p.Graph.Nodes, usesTime) {
 		return d
@@ -46,7 +46,7 @@ func (s *Shard) confirmPartitions(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("source %s: look for new partitions: %w", n.Name, err)
 		case grown && s.AtLeastOnce: // an abort would repeat the epoch's results, so the search follows its commit
-			s.discovery.looked = time.Time{}
+			s.discovery.listedAt = time.Time{}
 		case grown:
 			return errSplitsChanged
 		}

@@ -41,7 +41,7 @@ func (s *Shard) runWithoutAborts(ctx context.Context) error {
 	var changed error
 	for looked := time.Now(); changed == nil || s.Unfinished(); {
 		if changed == nil && !s.Plan.Graph.Bounded() && time.Since(looked) >= s.Plan.DiscoverEvery() {
-			looked, changed = time.Now(), s.lookAround(ctx, splits)
+			looked, changed = time.Now(), s.checkForChanges(ctx, splits)
 			if changed != nil {
 				ex.StopReading()
 			}

@@ -106,13 +106,13 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	if err != nil {
 		return err
 	}
-	s.doubts.take() // they concern what was not committed
+	s.doubts.drainReported() // they concern what was not committed
 	s.ledgers.close()
 	s.State.Partitions = nil
 	if s.Distributed() {
 		s.State.Partitions = layout.Partitions(s.Last.Layout.State, s.Index)
 	}
-	return s.State.Follow(renamed)
+	return s.State.AdoptEpoch(renamed)
 }
 
 // Resume sets the positions to those of a recovery scan, and lets staged sinks commit the last handle and
@@ -136,7 +136,7 @@ func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error
 		return err
 	}
 	s.Last.LoadOffsets(&found.Resume)
-	s.trackPositions(s.share(splits))
+	s.trackPositions(s.ownSplits(splits))
 	s.Commits.Reset()
 	if err := s.points.begin(ctx, found.Recorded.Epoch.AtMs); err != nil {
 		return fmt.Errorf("find the ends of the sinks' topics: %w", err)

@@ -67,7 +67,7 @@ func (s *Shard) initWriter(ctx context.Context, id string) error {
 	if err := s.txn.Log.Init(ctx); err != nil || s.AtLeastOnce || s.othersRun() {
 		return err
 	}
-	s.abortForeign(ctx, id)
+	s.abortWorkerTransactions(ctx, id)
 	return nil
 }
 
@@ -89,9 +89,9 @@ func (s *Shard) fallBackToWorkerID(ctx context.Context, denied error) error {
 	return nil
 }
 
-// abortForeign aborts the transactions that workers have left open under IDs of their own. That
+// abortWorkerTransactions aborts the transactions that workers have left open under IDs of their own. That
 // only saves time: otherwise consumers and this worker's restore wait until they time out.
-func (s *Shard) abortForeign(ctx context.Context, own string) {
+func (s *Shard) abortWorkerTransactions(ctx context.Context, own string) {
 	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
 	defer cancel()
 	open, err := s.Client.OpenTransactions(ctx)

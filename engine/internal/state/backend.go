@@ -136,14 +136,14 @@ func (b *Backend) openStores() (map[*dsl.Node]*keyedState, error) {
 func (b *Backend) acquire(ctx context.Context) (err error) {
 	b.Release()
 	h := &hold{partitions: b.partitions(), names: slices.Collect(maps.Values(b.storeNames())), yield: b.yield}
-	if err := b.stores().take(ctx, h, b.identity()); err != nil {
+	if err := b.stores().acquireHold(ctx, h, b.identity()); err != nil {
 		return err
 	}
 	b.hold = h
 	if b.states, err = b.openStores(); err != nil || len(b.states) == 0 {
 		return err
 	}
-	if err := b.removeFormer(); err != nil {
+	if err := b.removeFormerStores(); err != nil {
 		b.Logger.Warn("could not remove former state from the state directory", "error", err)
 	}
 	return nil
@@ -223,9 +223,9 @@ func (b *Backend) Attach(ctx context.Context) (err error) {
 	return err
 }
 
-// Follow adapts to an epoch that was just loaded. If renamed, the stores were opened under names that
+// AdoptEpoch adapts to an epoch that was just loaded. If renamed, the stores were opened under names that
 // were guessed, to detect early if another process holds them.
-func (b *Backend) Follow(renamed bool) error {
+func (b *Backend) AdoptEpoch(renamed bool) error {
 	b.keepsLedgers = b.Last.HasLedgers || b.Plan.FillsLedgers()
 	if !renamed {
 		return nil
@@ -293,7 +293,7 @@ func (b *Backend) Release() {
 		k.release()
 	}
 	if b.hold != nil {
-		b.stores().letGo(b.hold)
+		b.stores().releaseHold(b.hold)
 	}
 	b.parked = nil
 	b.hold = nil

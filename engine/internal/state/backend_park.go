@@ -48,7 +48,7 @@ func (b *Backend) Park() error {
 			}
 			k.release()
 		}
-		stores.letGo(p.hold)
+		stores.releaseHold(p.hold)
 	}
 	b.parked = p
 	b.hold = nil

@@ -138,7 +138,7 @@ func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) erro
 			return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 		}
 	}
-	b.nameCommits(t)
+	b.setCommitMeta(t)
 	running := t.Checkpointing()
 	done, err := t.StepCheckpoint(checkpointSlice << b.checkpointLag.Load())
 	if err != nil {
@@ -219,9 +219,9 @@ func (b *Backend) checkpointPositions(partitions []int32, epoch uint64) map[int3
 	return positions
 }
 
-// nameCommits makes whatever a task writes to its disk next name the last commit. Eviction writes rows that are
+// setCommitMeta makes whatever a task writes to its disk next name the last commit. Eviction writes rows that are
 // newer than the checkpoint, and a log that lacks their commit would never overwrite them.
-func (b *Backend) nameCommits(t *statestore.Task) {
+func (b *Backend) setCommitMeta(t *statestore.Task) {
 	for _, part := range t.Partitions() {
 		t.SetMeta(part, b.Last.LastCommit(part).Bytes())
 	}

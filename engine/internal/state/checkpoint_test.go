@@ -64,7 +64,7 @@ func TestStandbysCheckpointWaitsForItsTail(t *testing.T) {
 	k := s.states[r.plan.Stages[0].Head]
 	checkpointed := func() bool {
 		r.must(s.round(t.Context()))
-		r.must(s.review(t.Context()))
+		r.must(s.revalidate(t.Context()))
 		at, _ := k.tasks[0].Position(0)
 		return at.Offset == s.restore.next[0]
 	}

@@ -49,8 +49,8 @@ func newReplayBatch(budget *statestore.Budget) *replayBatch {
 	return &replayBatch{limitBytes: int(min(limit/batchesPerBudget, maxBatchBytes))}
 }
 
-// enroll returns the parts of an operator's tasks, in the same order.
-func (b *replayBatch) enroll(k *keyedState) []*replayTask {
+// addTasks returns the parts of an operator's tasks, in the same order.
+func (b *replayBatch) addTasks(k *keyedState) []*replayTask {
 	first := len(b.tasks)
 	for _, t := range k.tasks {
 		b.tasks = append(b.tasks, &replayTask{Task: t, operator: k.node.Name})

@@ -53,7 +53,7 @@ func (b *Backend) newRestore() (*restore, error) {
 		if err := b.makeTasks(k); err != nil {
 			return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
 		}
-		r.owners[k.name] = &restoredState{keyedState: k, parts: r.batch.enroll(k)}
+		r.owners[k.name] = &restoredState{keyedState: k, parts: r.batch.addTasks(k)}
 	}
 	return r, nil
 }
@@ -75,15 +75,15 @@ func (r *restore) findTails(ctx context.Context) error {
 			r.next[part] = max(min(r.next[part], o.from[part].Offset), starts[part])
 		}
 	}
-	r.nameCommits()
+	r.setCommitMeta()
 	return nil
 }
 
-// nameCommits is Backend.nameCommits for all tasks. Their checkpoints must have been checked.
-func (r *restore) nameCommits() {
+// setCommitMeta is Backend.setCommitMeta for all tasks. Their checkpoints must have been checked.
+func (r *restore) setCommitMeta() {
 	for _, k := range r.owners {
 		for _, t := range k.tasks {
-			r.backend.nameCommits(t)
+			r.backend.setCommitMeta(t)
 		}
 	}
 }

@@ -22,8 +22,8 @@ const (
 	roundEvery = 250 * time.Millisecond
 	// A standby is warm once a round is as quick as warmRound, and until one is as slow as coldRound.
 	warmRound, coldRound = 2 * time.Second, 30 * time.Second
-	// reviewAtLeast is the longest time between two reviews of a standby.
-	reviewAtLeast = time.Minute
+	// maxRevalidateInterval is the longest time between two reviews of a standby.
+	maxRevalidateInterval = time.Minute
 )
 
 // errOutdated ends a standby whose checkpoints must be checked again, as a take-over would.
@@ -52,8 +52,8 @@ type standby struct {
 	epochs   *committed.Follower
 	restore  *restore
 
-	reached  time.Time // when the last complete round began
-	reviewed time.Time
+	reached   time.Time // when the last complete round began
+	validated time.Time
 }
 
 func (f *follower) newStandby(partitions []int32) *standby {
@@ -80,7 +80,7 @@ func (s *standby) run(ctx context.Context) error {
 	if !canceled(ctx, err) {
 		return err
 	}
-	if s.fresh() != nil {
+	if s.checkFresh() != nil {
 		return nil
 	}
 	return s.checkpoint()
@@ -126,7 +126,7 @@ func (s *standby) open(ctx context.Context) (err error) {
 			at.Time = s.Last.Changelog.At // it was kept because nothing follows it
 		}
 	}
-	s.reviewed = time.Now()
+	s.validated = time.Now()
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (s *standby) readEpoch(ctx context.Context) error {
 	if err := s.epochs.Load(ctx, s.Last, s.ChangelogID); err != nil {
 		return err
 	}
-	return s.Follow(false)
+	return s.AdoptEpoch(false)
 }
 
 // checkEpoch is readEpoch for a standby that holds its partitions.
@@ -167,8 +167,8 @@ func (s *standby) follow(ctx context.Context) error {
 		if caughtUp {
 			s.lastCheckpoint = time.Time{} // or a crash would repeat the catching up
 		}
-		if caughtUp || s.reviewDue() {
-			if err := s.review(ctx); err != nil {
+		if caughtUp || s.revalidationDue() {
+			if err := s.revalidate(ctx); err != nil {
 				return err
 			}
 		}
@@ -199,14 +199,14 @@ func (s *standby) round(ctx context.Context) error {
 	if err := s.checkEpoch(ctx); err != nil {
 		return err
 	}
-	r.nameCommits()
+	r.setCommitMeta()
 	err = s.Log.ReadRange(ctx, s.Plan.ChangelogTopic(), slices.Clone(r.next), ends, func(partition int32, offset int64, key, value []byte) error {
 		r.next[partition] = offset + 1
 		if err := r.add(partition, offset, key, value); err != nil || r.unapplied > 0 {
 			return err
 		}
-		if s.reviewDue() {
-			return s.review(ctx)
+		if s.revalidationDue() {
+			return s.revalidate(ctx)
 		}
 		return ctx.Err()
 	})
@@ -219,19 +219,19 @@ func (s *standby) round(ctx context.Context) error {
 	return r.apply()
 }
 
-func (s *standby) reviewDue() bool {
-	return time.Since(s.reviewed) >= min(s.Plan.Graph.Options.Checkpoint, s.Tombstones/4, reviewAtLeast)
+func (s *standby) revalidationDue() bool {
+	return time.Since(s.validated) >= min(s.Plan.Graph.Options.Checkpoint, s.Tombstones/4, maxRevalidateInterval)
 }
 
-// review checks that the state is still valid, and writes a checkpoint unless that can wait.
-func (s *standby) review(ctx context.Context) (err error) {
+// revalidate checks that the state is still valid, and writes a checkpoint unless that can wait.
+func (s *standby) revalidate(ctx context.Context) (err error) {
 	if s.Tombstones, err = s.Log.ReadRetention(ctx); err != nil {
 		return err
 	}
 	if err := s.checkEpoch(ctx); err != nil {
 		return err
 	}
-	if err := s.fresh(); err != nil {
+	if err := s.checkFresh(); err != nil {
 		return err
 	}
 	for at := range s.restore.positions {
@@ -243,12 +243,12 @@ func (s *standby) review(ctx context.Context) (err error) {
 		err = s.checkpoint()
 		s.lastCheckpoint = time.Now()
 	}
-	s.reviewed = time.Now()
+	s.validated = time.Now()
 	return cmp.Or(err, s.flushFailure())
 }
 
-// fresh fails if compaction may have removed a tombstone before the standby has read it.
-func (s *standby) fresh() error {
+// checkFresh fails if compaction may have removed a tombstone before the standby has read it.
+func (s *standby) checkFresh() error {
 	for at := range s.restore.positions {
 		if err := at.Fresh(time.Now(), s.Tombstones); err != nil {
 			return fmt.Errorf("%w: %w", errOutdated, err)

@@ -46,7 +46,7 @@ func (s *Stores) Follow(ctx context.Context, o FollowOptions) error {
 	var reported []int32
 	for {
 		want, viewChanged := o.Want()
-		free, running, holdsChanged := s.divide(want)
+		free, running, holdsChanged := s.classifyPartitions(want)
 		if current == nil || !slices.Equal(current.partitions, free) {
 			if err := current.stop(); err != nil {
 				return err
@@ -149,7 +149,7 @@ func (f *follower) keepWarm(ctx context.Context, partitions []int32) error {
 		if time.Since(began) > backoff.Max {
 			n = 0
 		}
-		switch err = f.stores.noteDamage(err); {
+		switch err = f.stores.reopenIfDamaged(err); {
 		case errors.Is(err, statestore.ErrDisk), errors.As(err, new(directoryError)):
 			return err
 		case errors.Is(err, errOutdated):

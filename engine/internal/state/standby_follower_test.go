@@ -73,12 +73,12 @@ func TestStandbyNoticesThatItsStateIsOutdated(t *testing.T) {
 			s := (&follower{FollowOptions: FollowOptions{Log: r.log}, stores: r.worker(nil).Stores}).newStandby(all)
 			defer s.Release()
 			r.must(s.open(t.Context()))
-			r.must(errors.Join(s.round(t.Context()), s.review(t.Context())))
+			r.must(errors.Join(s.round(t.Context()), s.revalidate(t.Context())))
 			change(r, s)
 			active.run(1)
 			err := s.round(t.Context())
 			if err == nil {
-				err = s.review(t.Context())
+				err = s.revalidate(t.Context())
 			}
 			if !errors.Is(err, errOutdated) {
 				t.Errorf("the review ends with %v", err)

@@ -50,8 +50,8 @@ func (s *Stores) setBroken(cause error) {
 	})
 }
 
-// noteDamage returns err, unless it is about damage, which reopening the stores mends.
-func (s *Stores) noteDamage(err error) error {
+// reopenIfDamaged returns err, unless it is about damage, which reopening the stores mends.
+func (s *Stores) reopenIfDamaged(err error) error {
 	if !errors.Is(err, statestore.ErrDamaged) {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 // have this one.
 const formerDir = ".former"
 
-// removeFormer removes the stores that the backend's operators have had under other stable names, unless
+// removeFormerStores removes the stores that the backend's operators have had under other stable names, unless
 // a holder still uses them. The backend's own stores must be open, since their locks keep other processes out.
-func (b *Backend) removeFormer() error {
+func (b *Backend) removeFormerStores() error {
 	s, own := b.stores(), map[string]bool{}
 	for _, k := range b.states {
 		own[committed.OriginalName(k.name)] = true

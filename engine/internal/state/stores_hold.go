@@ -24,14 +24,14 @@ type slot struct {
 	unused  int // sweeps since it last had a holder
 }
 
-// take waits until h has all of its partitions at once, in stores that are intact and have the identity.
-func (s *Stores) take(ctx context.Context, h *hold, identity statestore.Identity) error {
+// acquireHold waits until h has all of its partitions at once, in stores that are intact and have the identity.
+func (s *Stores) acquireHold(ctx context.Context, h *hold, identity statestore.Identity) error {
 	if h.yield == nil {
 		s.change(h, func(p *slot) { p.waiting++ })
 		defer s.change(h, func(p *slot) { p.waiting-- })
 	}
 	for {
-		yields, changed, err := s.tryTake(h, identity)
+		yields, changed, err := s.tryAcquireHold(h, identity)
 		if changed == nil {
 			return err
 		}
@@ -46,8 +46,8 @@ func (s *Stores) take(ctx context.Context, h *hold, identity statestore.Identity
 	}
 }
 
-// tryTake takes h, or returns a channel to wait for and the functions that make its rivals yield.
-func (s *Stores) tryTake(h *hold, identity statestore.Identity) (yields []func(), changed <-chan struct{}, err error) {
+// tryAcquireHold takes h, or returns a channel to wait for and the functions that make its rivals yield.
+func (s *Stores) tryAcquireHold(h *hold, identity statestore.Identity) (yields []func(), changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, st := range s.open {
@@ -76,9 +76,9 @@ func (s *Stores) tryTake(h *hold, identity statestore.Identity) (yields []func()
 	return nil, nil, nil
 }
 
-// divide returns the partitions that the follower can have, those that a shard runs, and a channel that closes
+// classifyPartitions returns the partitions that the follower can have, those that a shard runs, and a channel that closes
 // when that may have changed.
-func (s *Stores) divide(partitions []int32) (free, running []int32, changed <-chan struct{}) {
+func (s *Stores) classifyPartitions(partitions []int32) (free, running []int32, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, partition := range partitions {
@@ -92,8 +92,8 @@ func (s *Stores) divide(partitions []int32) (free, running []int32, changed <-ch
 	return free, running, s.changed
 }
 
-// letGo ends a hold, whose tasks must have been released.
-func (s *Stores) letGo(h *hold) { s.change(h, func(p *slot) { p.holder = nil }) }
+// releaseHold ends a hold, whose tasks must have been released.
+func (s *Stores) releaseHold(h *hold) { s.change(h, func(p *slot) { p.holder = nil }) }
 
 // setYield sets h.yield.
 func (s *Stores) setYield(h *hold, yield func()) { s.change(h, func(*slot) { h.yield = yield }) }

@@ -15,22 +15,22 @@ const (
 
 // wipeUnused is a sweep: it deletes the partitions that have long had no holder from all open stores.
 func (s *Stores) wipeUnused() error {
-	h, stores := s.takeUnused()
+	h, stores := s.holdUnused()
 	if h == nil {
 		return nil
 	}
-	defer s.letGo(h)
+	defer s.releaseHold(h)
 	for _, st := range stores {
 		if err := st.wipe(h.partitions); err != nil {
-			return s.noteDamage(err)
+			return s.reopenIfDamaged(err)
 		}
 	}
 	return nil
 }
 
-// takeUnused returns a hold of the partitions that are due, or nil. Sweeps do not count while the worker holds
+// holdUnused returns a hold of the partitions that are due, or nil. Sweeps do not count while the worker holds
 // nothing: it may only be unable to take over, and then needs all that it has.
-func (s *Stores) takeUnused() (*hold, []*store) {
+func (s *Stores) holdUnused() (*hold, []*store) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.Err() != nil || !slices.ContainsFunc(s.slots, func(p slot) bool { return p.holder != nil }) {
