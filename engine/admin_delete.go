@@ -25,7 +25,8 @@ type Deletion struct {
 	Holdings
 	// Lost is set if the last worker has vanished without a report, and so may only be frozen or cut off.
 	Lost bool
-	// Outdated are the topics that are created or extended, so that later readers still skip what its rewinds have outdated.
+	// Outdated lists the topics that Run creates or appends to. They record which output records the pipeline's rewinds
+	// have outdated, so that later readers still skip those records.
 	Outdated []string
 
 	rewinds []committed.ChainRewind
@@ -34,8 +35,8 @@ type Deletion struct {
 }
 
 // PlanDeletion returns what deleting a pipeline would remove, and changes nothing. It fails while the pipeline has
-// workers, if the caller lacks the rights on a topic, and with ErrUnknownPipeline if nothing is left of it. principal
-// only appears in errors.
+// workers, or if the caller lacks the rights on a topic. It fails with ErrUnknownPipeline if nothing is left of the
+// pipeline. principal only appears in errors.
 func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, principal string) (*Deletion, error) {
 	d := &Deletion{needs: access.Needs{Pipeline: pipeline, Principal: principal}, client: client.New(cluster, client.Options{})}
 	var err error
@@ -57,11 +58,12 @@ func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, princip
 	return d, nil
 }
 
-// Run writes the Outdated topics, deletes the group, calls elsewhere, and deletes the topics. After a failure or a crash, another
-// Deletion finds the rest.
+// Run writes the Outdated topics, deletes the group, calls elsewhere to remove what the pipeline has outside the log,
+// and deletes the topics. After a failure or a crash, a new Deletion removes the rest.
 //
-// The brokers refuse to delete the group if a worker has joined meanwhile. Its loss harms nothing, since the
-// splits topic has copies of its offsets. So if elsewhere fails at once, the pipeline can still run.
+// The brokers refuse to delete the group if a worker has joined meanwhile. Deleting the group does no harm, since the
+// splits topic has copies of its offsets. So if elsewhere fails before it has removed anything, the pipeline can still
+// run.
 func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
 	for _, r := range d.rewinds {
 		switch err := overview.KeepRewind(ctx, d.client, r); {

@@ -22,16 +22,17 @@ type PauseInfo = overview.PauseInfo
 const (
 	// holdTimeout is how long Hold waits for workers: for their last epoch, or for their sessions to expire.
 	holdTimeout = 2 * time.Minute
-	// noReportTimeout is how long it waits for one that writes no reports, and so will not leave unless it is dead.
+	// noReportTimeout is how long Hold waits for a worker that writes no status reports. Such a worker does not see the
+	// hold, so it leaves the group only if it is dead and its session expires.
 	noReportTimeout = 30 * time.Second
 	holdPoll        = 100 * time.Millisecond
 	// undoTimeout bounds the release of a hold that has failed.
 	undoTimeout = 5 * time.Second
 )
 
-// Pause makes all workers of a pipeline stop reading their sources until Resume, also those that start later.
-// They keep their state, answer reads by key, accept what is sent to their intakes, and deliver what
-// waits in outboxes. Pause does not wait for them: the Overview has StatusPaused once all results are committed.
+// Pause makes all workers of a pipeline stop reading their sources until Resume, including workers that start later.
+// They keep their state, answer reads by key, accept what is sent to their intakes, and deliver what waits in outboxes.
+// Pause does not wait for them: the Overview has StatusPaused once all results are committed.
 //
 // It needs read and write on the topic NAME.pipeline-status, and fails with ErrUnknownPipeline if no such
 // pipeline has run. To pause a paused pipeline changes at most the reason.
@@ -70,8 +71,8 @@ func Resume(ctx context.Context, cluster client.Cluster, name string) error {
 // change its state and positions. It returns once the group is empty, and fails if that takes two minutes.
 // It needs what Pause needs, and describe on the group.
 //
-// release lets the workers return, to run or to be paused as before. Until then the pipeline shows as paused,
-// also if the caller dies. Resume ends a hold, and another Hold replaces it; release then does nothing.
+// release lets the workers return, to run or to be paused as before. Until then the pipeline shows as paused, even if
+// the caller dies. Resume ends a hold, and another Hold replaces it; release then does nothing.
 func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (release func(context.Context) error, err error) {
 	h, err := newHold(ctx, cluster, name, orderOf(why))
 	if err != nil {
@@ -80,12 +81,12 @@ func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInf
 	return h.release, nil
 }
 
-// hold is an order of Hold.
+// hold is an order that Hold has written to the status topic. holder is its random ID.
 type hold struct {
 	client *client.Client
 	topic  *statuslog.Topic
 	holder string
-	was    statuslog.Order // that it has replaced
+	was    statuslog.Order // the order that this hold has replaced
 }
 
 func newHold(ctx context.Context, cluster client.Cluster, name string, order statuslog.Order) (*hold, error) {
@@ -109,7 +110,7 @@ func newHold(ctx context.Context, cluster client.Cluster, name string, order sta
 func (h *hold) undo(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
-	if h.was.On { // its holder may have left work unfinished
+	if h.was.On { // the earlier holder may have left work unfinished
 		return h.replace(ctx, h.was)
 	}
 	return h.release(ctx)
@@ -136,7 +137,8 @@ func (h *hold) replace(ctx context.Context, next statuslog.Order) error {
 	return h.topic.Write(ctx, h.client, statuslog.Entry{Key: statuslog.HoldKey, Value: next})
 }
 
-// awaitEmptyGroup waits until all workers have left. One that joins afterwards reads the hold before it takes over.
+// awaitEmptyGroup waits until all workers have left the group. A worker that joins afterwards reads the hold before it
+// takes over.
 func awaitEmptyGroup(ctx context.Context, c *client.Client, topic *statuslog.Topic, name string) error {
 	for began := time.Now(); ; {
 		workers, err := membership.Describe(ctx, c, name)
@@ -169,7 +171,7 @@ func orderOf(why PauseInfo) statuslog.Order {
 	return statuslog.Order{On: true, By: statuslog.Shorten(why.By), Reason: statuslog.Shorten(why.Reason), At: why.At}
 }
 
-// openStatus reads a pipeline's status topic. It creates that for a pipeline that only an earlier release has run.
+// openStatus reads a pipeline's status topic. It creates the topic for a pipeline that only an earlier release has run.
 func openStatus(ctx context.Context, cluster client.Cluster, name string) (*client.Client, *statuslog.Topic, error) {
 	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
 	if !isPipelineName(name) {

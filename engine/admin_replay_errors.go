@@ -25,14 +25,14 @@ type (
 	ErrorOutcomes = errorreplay.Outcomes
 )
 
-// Every worker holds the records that wait in memory, beside its state.
+// These constants bound a replay, because every worker keeps the waiting records in memory, in addition to its state.
 const (
 	maxRedriveRecords = 100_000
 	maxRedriveBytes   = 64 << 20
 )
 
-// PlanErrorReplay reads a pipeline's dead letters, and reports what a replay of those that were not replayed before
-// would do. It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
+// PlanErrorReplay reads a pipeline's dead letters, and reports what it would do to replay the letters that were not
+// replayed before. It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorReplay, error) {
 	o.complete(ctx)
 	if err := runOnStartHooks(ctx, o.Graph); err != nil {

@@ -21,7 +21,7 @@ type (
 	EdgeStats = monitor.EdgeStats
 	// Lag is the input that a pipeline has not committed yet.
 	Lag = monitor.Lag
-	// Delay says why results that are due wait for the watermark of a source.
+	// Delay explains why results that are due are waiting for the watermark of a source.
 	Delay = monitor.Delay
 	// Migration is how far an operator has converted the state of an earlier program.
 	Migration = monitor.Migration
@@ -29,7 +29,7 @@ type (
 	Loss = monitor.Loss
 	// SuspendedTable is a table that the copy of a database leaves as it is, because of a fault.
 	SuspendedTable = monitor.SuspendedTable
-	// Remote is what a connector has reported of the system behind it.
+	// Remote is what a connector has reported about the external system that it uses.
 	Remote = monitor.Remote
 	// Histogram is a distribution of durations, in the form that Prometheus uses.
 	Histogram = monitor.Histogram
@@ -77,7 +77,7 @@ type (
 
 // What a run may do with existing state, and what PlanState reports.
 type (
-	// StatePolicy says what a run may give up.
+	// StatePolicy sets which state or input a run may drop, rebuild or skip.
 	StatePolicy = upgrade.StatePolicy
 	// MovedOffsets is what a run does if the group's offsets were moved since the last epoch.
 	MovedOffsets = committed.MovedOffsets
@@ -89,13 +89,13 @@ type (
 	Reread = upgrade.Reread
 )
 
-// The values of those types.
+// The values for StatePolicy, OperatorState, MovedOffsets and StateFate.
 const (
 	AllOperators = upgrade.AllOperators // in a StatePolicy, every operator
 	MaxEntries   = upgrade.MaxEntries   // caps OperatorState.Entries
 
-	FollowOffsets = committed.FollowOffsets // continue there; after a rewind, only without the state
-	AcceptOffsets = committed.AcceptOffsets // continue there, with all state
+	FollowOffsets = committed.FollowOffsets // continue at the moved offsets; if they were moved back, only without the state
+	AcceptOffsets = committed.AcceptOffsets // continue at the moved offsets, with all state
 	UndoOffsets   = committed.UndoOffsets   // continue where the last epoch ended
 
 	StateKept      = upgrade.StateKept
@@ -103,7 +103,8 @@ const (
 	StateRebuilt   = upgrade.StateRebuilt
 	StateLost      = upgrade.StateLost
 	StateRefreshed = upgrade.StateRefreshed
-	// StateDoubtful and StateBroken are those of a source or sink whose other side has changed; see connectors.Verdict.
+	// StateDoubtful and StateBroken are the fates of a source or sink whose external system has changed; see
+	// connectors.Verdict.
 	StateDoubtful = upgrade.StateDoubtful
 	StateBroken   = upgrade.StateBroken
 )

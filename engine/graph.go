@@ -12,11 +12,16 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// GraphForPositions returns o.Graph, or the same pipeline without changefeeds if an earlier release has begun
-// to read its sources one by one. To merge their positions would change what its joins mean. In the result, the columns
-// allow null that an aggregate has got, or gets by o.State, when input was gone, and the joins within queries store only the columns
-// that are read, unless their state has whole rows. Open and the functions that plan or rewind make these choices themselves.
-// It requires only Graph and Cluster.
+// One pipeline file can be planned in several ways, and only one of them may fit what earlier runs have committed. The
+// files graph*.go read the last epoch and choose that variant of the graph.
+
+// GraphForPositions returns the variant of o.Graph that fits what the pipeline has committed. Open and the functions
+// that plan or rewind make this choice themselves. It requires only Graph and Cluster.
+//
+// If an earlier release began to read the sources separately, the result has no changefeeds, since merging the sources'
+// positions would change what the joins mean. Queries keep the integer types with which they began. Columns allow null
+// if they were added to an aggregate after some of its input was gone, or if o.State adds them now. Joins within
+// queries store only the columns that are read, unless their state already has whole rows.
 func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
 	o.Graph = graphForChangefeeds(ctx, o)
 	o.Graph = graphForIntegers(ctx, o)
@@ -24,6 +29,8 @@ func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
 	return graphForJoins(ctx, o)
 }
 
+// graphForChangefeeds returns o.Graph, or the same pipeline without changefeeds if its sources have committed separate
+// positions.
 func graphForChangefeeds(ctx context.Context, o Options) *dsl.Graph {
 	if o.Cluster == nil || !maySeparate(o.Graph) {
 		return o.Graph
@@ -33,7 +40,7 @@ func graphForChangefeeds(ctx context.Context, o Options) *dsl.Graph {
 	defer cancel()
 	log := committed.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger)
 	last, err := log.Preview().ReadEpoch(ctx)
-	if err != nil { // it has never run; or else a take-over reports the error, or the wrong choice
+	if err != nil { // the pipeline has never run; otherwise a take-over reports the error, or the wrong choice of graph
 		return o.Graph
 	}
 	if separate, together := last.SeparateSources(); len(separate) > 0 && !together {
@@ -48,17 +55,18 @@ func maySeparate(g *dsl.Graph) bool {
 	return slices.ContainsFunc(g.Changefeeds(), func(f dsl.Changefeed) bool { return f.Members[0].Source.Changefeed.Separate != nil })
 }
 
-// complete sets the defaults, and the graph that suits the committed positions.
+// complete sets the defaults, and replaces Graph by the variant that fits the committed positions.
 func (o *Options) complete(ctx context.Context) {
 	o.setDefaults()
 	o.Graph = GraphForPositions(ctx, *o)
 }
 
-// completeForRewind is complete, but lets separate sources form their changefeeds if the rewind reads all of them
-// from new snapshots. Workers that wait for it could not follow that.
+// completeForRewind is complete for a rewind. It also merges separately read sources into changefeeds, if the rewind
+// reads all of them from new snapshots. It does not merge them while the pipeline has workers, which would continue
+// with the old graph.
 func (o *Options) completeForRewind(ctx context.Context, to time.Time) {
 	policy := cmp.Or(o.State, &StatePolicy{})
-	o.State = nil // its consent concerns the rewind, and lifts no mask
+	o.State = nil // the policy applies to the rewind, and must not influence the choice of graph
 	o.complete(ctx)
 	o.State = policy
 	together, err := o.Graph.WithChangefeeds(true)

@@ -13,11 +13,14 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// A late call is an aggregate function that was added to an aggregate after some of its input was gone. Its column must
+// allow null; see dsl.Graph.WithLateCalls.
+
 // reachTimeout bounds how long a pipeline with aggregates or joins of tables waits for its log before it opens.
 const reachTimeout = 2 * time.Second
 
-// graphForCalls returns o.Graph, or the same pipeline in which the columns allow null that were added to its aggregates
-// over a gap, or that this run adds so. If that fails, a take-over reports the error, or the wrong choice.
+// graphForCalls returns o.Graph, or the same pipeline with the late calls that are recorded or that this run adds. If
+// that fails, a take-over reports the error or the wrong choice of graph.
 func graphForCalls(ctx context.Context, o Options) *dsl.Graph {
 	if o.Cluster == nil || !slices.ContainsFunc(o.Graph.Nodes, upgrade.MayHaveLateCalls) {
 		return o.Graph
@@ -49,7 +52,7 @@ func graphForCalls(ctx context.Context, o Options) *dsl.Graph {
 	return g
 }
 
-// withAddedCalls returns o.Graph, which has the known late calls, with those that this run would add.
+// withAddedCalls returns o.Graph, which has the known late calls, extended by the late calls that this run would add.
 func withAddedCalls(ctx context.Context, o Options, known upgrade.LateCalls) *dsl.Graph {
 	late, again, err := upgrade.AddLateCalls(ctx, o.newPipeline().shard, o.State, known)
 	if err != nil {
@@ -66,6 +69,7 @@ func withAddedCalls(ctx context.Context, o Options, known upgrade.LateCalls) *ds
 	return g
 }
 
+// readEpochIfReachable reads the last committed epoch. It gives up if the log does not answer within reachTimeout.
 func readEpochIfReachable(ctx context.Context, o Options) (*committed.Epoch, error) {
 	log := committed.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger).Preview()
 	soon, cancel := context.WithTimeout(ctx, reachTimeout)

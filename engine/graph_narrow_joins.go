@@ -14,10 +14,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// graphForJoins returns o.Graph, or the same pipeline in which the joins within queries store only the columns that are
-// read. Any other join can be read by key, so it stores whole rows, unless the caller has narrowed it. A join whose state
-// has whole rows keeps them, so that an earlier release can share or continue the pipeline. Each choice gives the same
-// results: a take-over refills a join whose state has other columns.
+// graphForJoins returns o.Graph, or the same pipeline in which the joins within queries are narrow: they store only the
+// columns that are read. Any other join can be read by key, so it stores whole rows, unless the caller has narrowed it.
+// A join whose state has whole rows keeps them, so that an earlier release can share or continue the pipeline. Either
+// choice gives the same results, because a take-over refills a join whose state has other columns.
 func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 	joins := slices.DeleteFunc(slices.Clone(o.Graph.Nodes), func(n *dsl.Node) bool {
 		return len(n.Inputs) < 2 || n.Table == nil || !plan.Implements[operator.Narrower](n)
@@ -55,7 +55,8 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 			all = append(all, n.Name)
 		}
 	}
-	// Release a31245e9 narrowed every join. Only that form can share its workers' shards, or take the rows between them.
+	// Release a31245e9 narrowed every join. Only a graph that does the same can share shards with that release's
+	// workers, or process the rows that they have left between shards.
 	if former := o.Graph.WithNarrowJoins(all); former != o.Graph && sharedByWorkers(ctx, o, last, plan.New(former)) {
 		return former
 	}
@@ -82,7 +83,7 @@ func sharedByWorkers(ctx context.Context, o Options, last *committed.Epoch, p *p
 	return slices.ContainsFunc(workers, func(w membership.Worker) bool { return w.Version == version })
 }
 
-// warnOfNarrowJoins says so if several workers continue with joins that lack columns for reads by key.
+// warnOfNarrowJoins logs a warning if several workers continue with narrow joins that lack columns for reads by key.
 func warnOfNarrowJoins(g *dsl.Graph, logger *slog.Logger) {
 	var parts []string
 	for _, n := range g.Nodes {

@@ -40,8 +40,8 @@ type OnceOptions struct {
 	// Rows takes the place of every sink. It borrows a batch of sink.Schema. If all input is bounded, a table
 	// gives each of its final rows once, in no fixed order. Otherwise it gives each epoch's upserts and deletes.
 	Rows func(sink *dsl.Node, b *columnar.Batch) error
-	// EndsEarly says that Rows will end the run once it has enough. A join whose pairs reach it as a stream
-	// then emits them as its input arrives, which is slower for the whole input.
+	// EndsEarly declares that Rows will end the run once it has enough rows. A join whose results reach Rows as a
+	// stream then emits them as its input arrives, which is slower if the whole input is read.
 	EndsEarly bool
 	// Progress, if not nil, is called at the end of each epoch that has changed something, after its last row.
 	Progress func(Stats) error
@@ -154,7 +154,7 @@ func (out *onceOutput) call(f func() error) {
 type onceSink struct {
 	*onceOutput
 	node    *dsl.Node
-	reports bool // it is the one that calls Progress
+	reports bool // this sink calls Progress; only one sink does
 }
 
 func (s onceSink) Write(b *columnar.Batch, _ func(int32, error)) error {

@@ -1,6 +1,3 @@
-// Package engine runs pipelines with exactly-once semantics over a Kafka-compatible log. It
-// divides a graph into tasks, moves batches between them, and commits each epoch's output, state
-// changes and input positions in one transaction.
 package engine
 
 import (
@@ -42,10 +39,10 @@ import (
 type Options struct {
 	Graph   *dsl.Graph
 	Cluster client.Cluster
-	// StateDir keeps the worker's state between runs. One process at a time.
+	// StateDir keeps the worker's state between runs. Only one process may use it at a time.
 	StateDir string
 	FS       vfs.FS    // default the operating system's
-	Stdout   io.Writer // of the stdout sink; default os.Stdout
+	Stdout   io.Writer // where the stdout sink writes; default os.Stdout
 	// Dir is the base of relative paths in the pipeline; default the working directory.
 	Dir string
 	// File is the absolute path of the pipeline's file, if it has one. It only appears in the Overview.
@@ -59,9 +56,9 @@ type Options struct {
 	Principal string
 	// State permits a changed pipeline to drop or rebuild state; nil permits neither.
 	State *StatePolicy
-	// StateBudget, if not nil, takes the place of a budget of the pipeline's options.state_memory. A process with
-	// several pipelines divides its memory through their budgets; see statestore.Budget.SetShare.
-	// A larger budget only caches more state: epochs and buffers do not grow with it.
+	// StateBudget, if not nil, replaces the budget that the pipeline's options.state_memory sets. A process with
+	// several pipelines divides its memory through their budgets; see statestore.Budget.SetShare. A larger budget only
+	// caches more state: epochs and buffers do not grow with it.
 	StateBudget *statestore.Budget
 	// Parallelism is the number of tasks per keyed operator; default GOMAXPROCS.
 	Parallelism int
@@ -83,7 +80,7 @@ type Options struct {
 
 	// unreported is for the worker of a command that holds the pipeline: it ignores Pause and Hold, and writes no report.
 	unreported bool
-	copies     *copies.Set // see link
+	copies     *copies.Set // see linkCopies
 }
 
 // Services offers connectors what the whole worker shares.
@@ -95,9 +92,9 @@ type Services interface {
 // DefaultSessionTimeout is the shortest session that brokers allow by default.
 const DefaultSessionTimeout = 6 * time.Second
 
-// Pipeline is one worker of a pipeline. It joins the pipeline's group, and runs the shards that the
-// group gives it, or stands by. A shard runs the graph over its share of the input and the keys, in epochs. Each epoch is one transaction of the log: its
-// output, state changes, input positions and watermarks become visible together or not at all.
+// Pipeline is one worker of a pipeline. It joins the pipeline's group, and runs the shards that the group gives it, or
+// stands by. A shard runs the graph over its share of the input and the keys, in epochs. Each epoch is one transaction
+// of the log: its output, state changes, input positions and watermarks become visible together or not at all.
 type Pipeline struct {
 	options    Options
 	shard      *shard.Shard // shard 0
@@ -105,7 +102,7 @@ type Pipeline struct {
 	membership atomic.Pointer[groupMembership] // the latest
 	rebuilding atomic.Bool                     // see runner.rebuilding
 
-	reporter *statuslog.Reporter // of the latest run; only its goroutines use it
+	reporter *statuslog.Reporter // belongs to the latest Run; only that run's goroutines use it
 
 	cutGrace, leaveTimeout time.Duration
 
@@ -151,8 +148,8 @@ func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
 	return upgrade.Refused(ctx, o.newPipeline().shard, o.State)
 }
 
-// MixedState returns the operators whose state was built by another version of the pipeline, and would not be
-// rebuilt by a run with these options. It reads the changelog only if they ask for a rebuild.
+// MixedState returns the operators whose state was built by another version of the pipeline, and would not be rebuilt
+// by a run with these options. It reads the changelog only if the options ask for a rebuild.
 func MixedState(ctx context.Context, o Options) ([]string, error) {
 	o.complete(ctx)
 	return upgrade.Mixed(ctx, o.newPipeline().shard, o.State)
@@ -196,13 +193,14 @@ func (o *Options) newPipeline() *Pipeline {
 	return p
 }
 
-// linkCopies gives the sources of many tables and their sinks new links, which env then offers.
+// linkCopies creates new links between each source that copies many tables of a database and its sinks. env offers the
+// links to those connectors.
 func (o *Options) linkCopies() {
 	rebuild := o.State.Rebuild
 	o.copies = copies.New(o.Graph, rebuild, slices.Contains(rebuild, AllOperators), o.env)
 }
 
-// plan divides the graph. State is temporary if both the log and the input end with the run.
+// plan divides the graph into tasks. State is temporary if both the log and the input end with the run.
 func (o *Options) plan() *plan.Plan {
 	g := o.Graph
 	if g.Bounded() && slices.ContainsFunc(g.Nodes, plan.Keyed) {
@@ -287,8 +285,8 @@ func (p *Pipeline) runMemberships(ctx context.Context) error {
 	}
 }
 
-// runMembership runs the worker until it has left the group. Unless that is for a hold, the run is over, and
-// it has called finishIntakes.
+// runMembership runs the worker until it has left the group. held reports whether it has left because of a Hold.
+// Otherwise the run is over, and runMembership has called finishIntakes.
 func (p *Pipeline) runMembership(ctx context.Context, policy StatePolicy, finishIntakes func() error) (held bool, err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -305,10 +303,10 @@ func (p *Pipeline) runMembership(ctx context.Context, policy StatePolicy, finish
 	if over() && ctx.Err() == nil && !s.Progress.Ended.Load() {
 		s.Progress.Life.Set(StatusPaused, "")
 		p.reporter.Leaving(StatusPaused, "")
-		if err := w.release(err); err != nil { // if it lasts, it ends the next membership
+		if err := w.release(err); err != nil { // a lasting error ends the next membership
 			s.Logger.Warn("the worker did not stop cleanly for the pause", "error", p.options.Graph.Hide(err.Error()))
 		}
-		if w.fenced != nil { // to join again would end that process
+		if w.fenced != nil { // another process has the worker's name, and joining again would fence it
 			return false, errors.Join(w.fenced, finishIntakes())
 		}
 		return true, nil
@@ -340,7 +338,8 @@ func (p *Pipeline) Status() Status { return p.shard.Progress.Status() }
 // Monitor returns the pipeline's Monitor.
 func (p *Pipeline) Monitor() *Monitor { return p.shard.Progress.Monitor }
 
-// Close closes the sources and sinks. Run must have returned. After stuck code they close only when that returns.
+// Close closes the sources and sinks. Run must have returned. If Run has given up on stuck code, they are closed in the
+// background once that code returns.
 func (p *Pipeline) Close() error {
 	if p.abandoned == nil {
 		return p.shard.Close()

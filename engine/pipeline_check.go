@@ -17,7 +17,7 @@ type Fault struct {
 	Node *dsl.Node
 	// Problem says what is wrong, and Fix what to do about it, if that is known.
 	Problem, Fix string
-	// Outage is set if the other side did not answer, so that nothing is known of it.
+	// Outage is set if the external system did not answer, so that nothing is known about its setup.
 	Outage bool
 
 	passable bool // see connectors.PassableError
@@ -31,8 +31,8 @@ func (f Fault) Error() string {
 	return text
 }
 
-// Unwrap returns a *connectors.SetupError, unless the fault is an outage. It is inside a
-// *connectors.PassableError if a run starts despite it.
+// Unwrap returns connectors.ErrTransient for an outage, and otherwise a *connectors.SetupError. That error is wrapped
+// in a *connectors.PassableError if a run starts despite the fault.
 func (f Fault) Unwrap() error {
 	if f.Outage {
 		return connectors.ErrTransient
@@ -67,6 +67,7 @@ func Check(ctx context.Context, o Options) []Fault {
 	return append(slices.Concat(found...), checkChangefeedClaims(ctx, o)...)
 }
 
+// otherTargets returns the targets of the graph's other sinks that use the same connector as the given node.
 func otherTargets(g *dsl.Graph, of *dsl.Node) (all connectors.OtherTargets) {
 	for _, n := range g.Nodes {
 		if n != of && n.Kind == dsl.Sink && n.Verb == of.Verb {
@@ -86,7 +87,7 @@ func checkOf(n *dsl.Node) func(context.Context, connectors.Env) error {
 	return nil
 }
 
-// faultsIn takes the joined errors of a check apart.
+// faultsIn returns a Fault for each of the joined errors that a node's check has returned.
 func faultsIn(g *dsl.Graph, n *dsl.Node, err error) (all []Fault) {
 	if err == nil {
 		return nil
@@ -112,7 +113,8 @@ func faultsIn(g *dsl.Graph, n *dsl.Node, err error) (all []Fault) {
 	return []Fault{{Node: n, Problem: g.Hide(err.Error()), Outage: silent && !hasSetup}}
 }
 
-// checkSetup refuses a run whose setup is wrong. An outage does not: the connectors wait for its end.
+// checkSetup returns the faults that keep a run from starting. An outage is only logged, since the connectors wait for
+// it to end.
 func (p *Pipeline) checkSetup(ctx context.Context) error {
 	var errs []error
 	for _, f := range Check(ctx, p.options) {
@@ -142,14 +144,15 @@ func Cleanup(ctx context.Context, o Options) (removed []string, err error) {
 			err = errors.Join(err, f)
 		}
 	}
-	if err != nil { // what remains may be of the sources that have failed
+	if err != nil { // the leftovers could belong to the sources whose cleanup has failed
 		return removed, err
 	}
 	remaining, err := leftovers(ctx, o)
 	return append(removed, remaining...), err
 }
 
-// leftovers returns a sentence for each thing that remains of earlier sources. Several sources may see the same.
+// leftovers returns a sentence for each thing that renamed or removed sources have left behind. It omits duplicates,
+// since several sources may use the same server.
 func leftovers(ctx context.Context, o Options) (all []string, err error) {
 	for _, n := range o.Graph.Nodes {
 		if n.Kind != dsl.Source || n.Source.Leftovers == nil {
@@ -168,7 +171,8 @@ func leftovers(ctx context.Context, o Options) (all []string, err error) {
 	return all, err
 }
 
-// checkChangefeedClaims finds the changefeeds that would take each other's place on a server.
+// checkChangefeedClaims returns a fault for each changefeed that needs the same exclusive resource on a server as an
+// earlier changefeed.
 func checkChangefeedClaims(ctx context.Context, o Options) (found []Fault) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

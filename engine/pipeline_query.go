@@ -75,8 +75,8 @@ func (p *Pipeline) TableMetrics(ctx context.Context, tables []string, limit int)
 	return p.shard.Reads.Metrics(ctx, tables, limit)
 }
 
-// locate is query.Service.Locate. A key leads to a state partition, that by the layout to a shard, and
-// that by the group to a worker.
+// locate implements query.Service.Locate. The layout maps the state partition to a shard, and the group maps the shard
+// to a worker. It returns nil if this worker has the shard, or knows no other workers yet.
 func (p *Pipeline) locate(partition int32) *Owner {
 	w := p.membership.Load()
 	if w == nil {

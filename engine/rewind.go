@@ -58,13 +58,13 @@ func planRewind(ctx context.Context, s *shard.Shard, last lastRun, q upgrade.Rew
 	return plan, repeating, err
 }
 
-// Rewind sets a pipeline's state and positions back to a time, or to the beginning if that is zero. Its workers wait
-// meanwhile, and then write the results from there again. They must run the same Graph. why is shown until then.
-// The RewindPlan.Readers then count rows twice; see RewindDownstream.
+// Rewind sets a pipeline's state and positions back to a time, or to the beginning if the time is zero. Its workers
+// wait meanwhile, and then write the results from there again. They must run the same Graph. The pipeline's status
+// shows why during the rewind. The pipelines in RewindPlan.Readers then count rows twice; see RewindDownstream.
 //
-// It fails and changes nothing if a source no longer has the input for that, or a service fails rows of it, unless State.AcceptGap is set.
-// One commit switches to the new state and positions, so any failure leaves either those or the old ones.
-// StateDir should be a temporary directory.
+// Unless State.AcceptGap is set, it fails and changes nothing if a source no longer has the necessary input, or if a
+// service fails rows of that input. One commit switches to the new state and positions, so a failure leaves either all
+// new or all old. StateDir should be a temporary directory.
 func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 	o.completeForRewind(ctx, to)
 	return o.asGuest(ctx, func(s *shard.Shard, _ lastRun) error {
@@ -139,9 +139,9 @@ func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) er
 
 // lastRun is what the log knows of a pipeline's workers.
 type lastRun struct {
-	running bool // the group has some
-	held    bool // one waits outside it
-	edited  bool // the last had another version
+	running bool // the group has workers
+	held    bool // a worker is waiting outside the group for a hold to end
+	edited  bool // the last worker ran another version
 }
 
 // checkWorkers fails if a worker would continue with another version than the one whose state is rebuilt.
@@ -176,8 +176,8 @@ func checkWorkers(ctx context.Context, s *shard.Shard) (lastRun, error) {
 	return last, nil
 }
 
-// checkDrainable fails unless a command can stand in for the workers of a layout. It must not take what is sent to
-// an intake, nor write to a file or server that may be another than theirs.
+// checkDrainable fails unless a command can stand in for the workers of a layout. A command must not receive what is
+// sent to an intake. Nor may it write to files or servers, which may differ from the workers' on this machine.
 func checkDrainable(ctx context.Context, s *shard.Shard) error {
 	outside := slices.ContainsFunc(s.Plan.Graph.Nodes, func(n *dsl.Node) bool {
 		return n.Kind == dsl.Sink && n.Sink.Log == nil || n.Kind == dsl.Source && n.Source.Intake != nil
@@ -191,8 +191,9 @@ func checkDrainable(ctx context.Context, s *shard.Shard) error {
 	return nil
 }
 
-// drain brings the shards of workers that were killed to a cut, as the last worker to leave does. The backfill
-// would restore the rows between them only to the state, not to the sinks.
+// drain runs a temporary worker that brings the shards of killed workers to a cut, as the last worker to leave normally
+// does. Without that, the rewind's backfill would recover the rows between the shards only for the state, not for the
+// sinks.
 func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 	if err := checkDrainable(ctx, s); err != nil {
 		return err

@@ -23,12 +23,13 @@ import (
 // rejoinTimeout is how long the workers of a pipeline may take to return to its group after a hold.
 const rejoinTimeout = 10 * time.Second
 
-// ReaderOptions returns the options of a pipeline that is rewound because it reads another. Its Graph must be the version
-// that its workers run. Its Cluster, FS, StateDir and State are replaced by those of the first pipeline.
+// ReaderOptions returns the options of a pipeline that is rewound because it reads another pipeline. Its Graph must be
+// the version that its workers run. Its Cluster, FS, StateDir and State are replaced by the values of the first
+// pipeline.
 type ReaderOptions func(ctx context.Context, pipeline string) (Options, error)
 
-// PlanRewindDownstream reports what RewindDownstream would do to each pipeline, or fails as it would. A pipeline follows
-// those that it reads. It changes nothing, and is safe while the pipelines run.
+// PlanRewindDownstream reports what RewindDownstream would do to each pipeline, or fails as it would. Each pipeline
+// comes after the pipelines that it reads. It changes nothing, and is safe while the pipelines run.
 func PlanRewindDownstream(ctx context.Context, o Options, to time.Time, reader ReaderOptions) ([]*RewindPlan, error) {
 	c, err := findChain(ctx, o, to, reader)
 	if err != nil {
@@ -37,12 +38,13 @@ func PlanRewindDownstream(ctx context.Context, o Options, to time.Time, reader R
 	return c.plan(ctx)
 }
 
-// RewindDownstream is Rewind for a pipeline and all that read its topics, however indirectly. Each returns to the last
-// commit that it has recorded before the time, or else to its beginning. From then on the readers skip the records
-// that are written again, so they count no row twice.
+// RewindDownstream is Rewind for a pipeline and all pipelines that read its topics, directly or indirectly. Each
+// returns to the last commit that it has recorded before the time, or else to its beginning. From then on the readers
+// skip the records that are written again, so they count no row twice.
 //
-// It changes nothing unless all can go back. If it fails after that, all stay held, and another call completes the rewind.
-// If a pipeline reads a table of another, the call returns only once that table has caught up.
+// It changes nothing unless all pipelines can be rewound. If it fails after that check, all of them stay held, and
+// another call completes the rewind. If a pipeline reads a table of another pipeline, the call returns only once that
+// table has caught up.
 func RewindDownstream(ctx context.Context, o Options, to time.Time, why PauseInfo, reader ReaderOptions) error {
 	c, err := findChain(ctx, o, to, reader)
 	if err != nil {
@@ -63,17 +65,17 @@ func RewindDownstream(ctx context.Context, o Options, to time.Time, why PauseInf
 	return errors.Join(err, c.undoHolds(ctx))
 }
 
-// chain is a pipeline and all that read it, in a rewind. The order of its steps lets a second rewind complete one that
-// was interrupted:
+// chain is a pipeline and all its downstream pipelines, during a rewind. The order of these steps lets a second rewind
+// complete an interrupted rewind:
 //
-//  1. All are held, so that no topic between them grows. A pipeline that would begin to read such a topic waits.
-//  2. All compute their new state, which can still refuse the rewind. So does a reader that is new since the plan.
-//  3. Each commits, a writer before its readers. The writer's commit tells what each reader has yet to skip.
-//  4. All are released.
+//  1. All members are held, so that no topic between them grows. A pipeline that would begin to read such a topic waits.
+//  2. All members compute their new state. That can still refuse the rewind, as does a reader that is new since the plan.
+//  3. Each member commits, a writer before its readers. The writer's commit tells what each reader has yet to skip.
+//  4. All members are released.
 type chain struct {
 	to        time.Time
 	directory *readerDirectory
-	members   []*chainMember // each follows those that it reads
+	members   []*chainMember // each member comes after the members that it reads
 	begun     bool           // a commit was tried
 }
 
@@ -82,7 +84,7 @@ type chainMember struct {
 	Options
 	link upgrade.Link
 	hold *hold // nil until it is held
-	runs bool  // it had workers
+	runs bool  // the pipeline had workers when the rewind was planned
 }
 
 func findChain(ctx context.Context, first Options, to time.Time, reader ReaderOptions) (*chain, error) {
@@ -126,7 +128,7 @@ func (c *chain) names() string {
 	return strings.Join(names, ", ")
 }
 
-// request returns what a member is asked to do. Those before it must have been planned.
+// request returns the rewind request for the i-th member. The members before it must have been planned.
 func (c *chain) request(i int, to time.Time) upgrade.RewindRequest {
 	m := c.members[i]
 	m.link.Inputs = nil
@@ -136,7 +138,7 @@ func (c *chain) request(i int, to time.Time) upgrade.RewindRequest {
 	return upgrade.RewindRequest{To: to, AcceptGap: m.State.AcceptGap, Link: &m.link}
 }
 
-// plan returns the plan of each member. A refusal offers only a time that works for all.
+// plan returns the plan of each member. If input is missing, the error suggests only a time that works for all members.
 func (c *chain) plan(ctx context.Context) ([]*RewindPlan, error) {
 	plans, err := c.planTo(ctx, c.to)
 	if err == nil {
@@ -151,7 +153,8 @@ func (c *chain) plan(ctx context.Context) ([]*RewindPlan, error) {
 	return nil, c.explain(len(plans), err)
 }
 
-// planTo plans the members for a time. With an error it returns the plans of those before the one that has failed.
+// planTo plans the rewind of all members to a time. If a member fails, planTo also returns the plans of the members
+// before it.
 func (c *chain) planTo(ctx context.Context, to time.Time) (plans []*RewindPlan, err error) {
 	for i, m := range c.members {
 		err := m.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
@@ -169,7 +172,7 @@ func (c *chain) planTo(ctx context.Context, to time.Time) (plans []*RewindPlan, 
 	return plans, nil
 }
 
-// explain says why the error of a reader concerns the rewind.
+// explain adds to the error of the i-th member that it is downstream of the pipeline that the user has named.
 func (c *chain) explain(i int, err error) error {
 	if i == 0 {
 		return err
@@ -177,7 +180,7 @@ func (c *chain) explain(i int, err error) error {
 	return fmt.Errorf("pipeline %s is downstream of %s: %w", c.members[i].Graph.Name, c.members[0].Graph.Name, err)
 }
 
-// hold holds the readers first, so that none sees its writer fall silent.
+// hold holds all members. It begins with the readers, so that no running reader sees its writer stop.
 func (c *chain) hold(ctx context.Context, why PauseInfo) (err error) {
 	for _, m := range slices.Backward(c.members) {
 		order := orderOf(why)
@@ -222,10 +225,12 @@ func (c *chain) checkReaders(ctx context.Context) error {
 	return nil
 }
 
-// errLaterMember ends the rewind of a member because another one has failed.
+// errLaterMember ends the rewind of a member because a later member has failed.
 var errLaterMember = errors.New("the rewind of another pipeline has failed")
 
-// rewindFrom computes the state of the members from the i-th on, and then makes the commits of all.
+// rewindFrom computes the new state of the members from the i-th on, and then runs the commits of all members. It
+// recurses inside each member's rewind, so that the member's state stays open until its commit. commits belongs to the
+// earlier members.
 func (c *chain) rewindFrom(ctx context.Context, i int, commits []func() error) error {
 	if i == len(c.members) {
 		if err := c.checkReaders(ctx); err != nil {
@@ -273,7 +278,7 @@ func (c *chain) release(ctx context.Context) error {
 	return nil
 }
 
-// readsTable reports whether a member reads the topic of an earlier one as a table.
+// readsTable reports whether a member reads the topic of an earlier member as a table.
 func (c *chain) readsTable(i int) bool {
 	reads := c.directory.reads[c.members[i].Graph.Name]
 	return slices.ContainsFunc(c.members[i].link.Inputs, func(in committed.ChainRewind) bool { return reads[in.Topic] == committed.AsTable })

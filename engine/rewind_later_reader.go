@@ -22,11 +22,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// A rewind writes results again, and the records that they replace stay in the topic as outdated records.
+// RewindDownstream makes the existing readers skip them. This file does the same for a pipeline that begins to read the
+// topic later.
+
 // rewindPoll is how often a new reader asks whether the rewind of its writer has ended.
 const rewindPoll = time.Second
 
-// skipOutdated makes a pipeline that begins to read a topic skip what earlier rewinds of its writers have outdated.
-// Any other take-over sends no request. If it has waited for a rewind, the take-over must begin again.
+// skipOutdated makes a pipeline that begins to read a topic skip the records that earlier rewinds of the topic's
+// writers have outdated. It sends no request if the pipeline has no new topic. If it has waited for a rewind, the
+// take-over must begin again.
 func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan, lease *membership.Lease) (waited bool, err error) {
 	if r.Distributed() { // the take-over before the layout has done it
 		return false, nil
@@ -62,7 +67,8 @@ func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan
 	return false, nil
 }
 
-// awaitRewind waits while a rewind holds a pipeline that writes any of some topics. That rewind does not know this reader.
+// awaitRewind waits while a rewind holds the pipeline writer, if that pipeline writes any of the topics. The rewind
+// began without knowing this reader, so it would not make the reader skip anything.
 func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string, lease *membership.Lease) (waited bool, err error) {
 	status := statuslog.NewTopic(writer)
 	for ; r.Worker != rewindWorker; waited = true {
@@ -93,8 +99,9 @@ func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string
 	return waited, nil
 }
 
-// newRewindCheck returns the check for a rewind that has missed the pipeline, and that skipOutdated has not found either.
-// The pipeline has then read the outdated records, and must wait before it counts their replacements too.
+// newRewindCheck returns the check that runs when a watermark header shows that its writer was rewound. The check fails
+// if the rewind has missed this pipeline, and skipOutdated has not found it either. The pipeline has then read the
+// outdated records, and must not count their replacements too.
 func (r *runner) newRewindCheck() dataflow.RewindCheck {
 	skips, beganBefore := r.Last.Skips(), r.Last.BeganBefore()
 	s := outdatedSearch{client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal}}
@@ -115,8 +122,9 @@ func (r *runner) newRewindCheck() dataflow.RewindCheck {
 	}
 }
 
-// missedRewindError returns the error of a pipeline that a writer's rewind has missedRewindError. It is transient, so that the workers continue
-// by themselves after another rewind. That rewind finds the pipeline only if its last commit names the topic.
+// missedRewindError returns the error of a pipeline that a writer's rewind has missed. The error is transient, so that
+// the workers continue by themselves after another rewind. A second rewind finds the pipeline only if the pipeline's
+// last commit names the topic.
 func (s outdatedSearch) missedRewindError(ctx context.Context, writer string, rewind committed.ChainRewind) error {
 	reads, err := overview.Reads(ctx, s.client, s.needs.Pipeline)
 	if err != nil {
@@ -133,8 +141,9 @@ func (s outdatedSearch) missedRewindError(ctx context.Context, writer string, re
 	return connectors.Transient(fmt.Errorf("a rewind of pipeline %s has missed this pipeline, which would now count rows of topic %s twice; %s", writer, rewind.Topic, remedy))
 }
 
-// outdatedSearch finds the rewinds of some topics. Their writers have them, or else topics of their own once a writer is deleted.
-// It fails for a lack of rights only if something shows that a topic was rewound.
+// outdatedSearch finds the rewinds that have outdated records of some topics. A rewind is recorded in its writer's
+// splits topic, or, once the writer is deleted, in a topic with topicname.OutdatedSuffix. Missing ACLs fail the search
+// only if there is evidence that a topic was rewound.
 type outdatedSearch struct {
 	client     *client.Client
 	needs      access.Needs
@@ -156,7 +165,8 @@ func (s outdatedSearch) find(ctx context.Context, pipelines []string) (all []com
 	return all, nil
 }
 
-// ofTopic asks some pipelines for their rewinds of a topic. rewound has the writers whose batches show that they have one.
+// ofTopic returns the rewinds of a topic that the given pipelines, or deleted writers, have recorded. rewound lists the
+// writers whose watermark headers show that they were rewound.
 func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, rewound []string) (all []committed.ChainRewind, err error) {
 	listed, err := s.client.ListTopics(ctx)
 	if err != nil {
@@ -168,7 +178,7 @@ func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, re
 	kept := topic + topicname.OutdatedSuffix
 	needsKept := isListed(kept)
 	for _, writer := range rewound {
-		needsKept = needsKept || !isListed(writer+topicname.SplitsSuffix) // it may be deleted
+		needsKept = needsKept || !isListed(writer+topicname.SplitsSuffix) // the writer may have been deleted
 	}
 	var denied []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(pipelines, rewound)))) {
@@ -196,7 +206,8 @@ func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, re
 	return all, nil
 }
 
-// ofWriter returns the rewinds of a topic that a pipeline has, or reports that it has some which the reader may not read.
+// ofWriter returns the rewinds of a topic that a pipeline has recorded. denied is set if the pipeline has such rewinds,
+// but the ACLs keep the reader from reading them.
 func (s outdatedSearch) ofWriter(ctx context.Context, pipeline, topic string, rewound bool) (rewinds []committed.ChainRewind, denied bool, err error) {
 	rewinds, err = overview.RewoundOutputs(ctx, s.client, pipeline, func(written string) bool { return written == topic })
 	if !errors.Is(err, client.ErrNotAuthorized) {

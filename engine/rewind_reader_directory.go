@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// readerDirectory tells which pipelines read which topics. It lacks the pipelines that ACLs hide from the caller.
+// readerDirectory records which pipelines read which topics. It lacks the pipelines that ACLs hide from the caller.
 type readerDirectory struct {
 	cluster client.Cluster
 	reads   map[string]map[string]committed.Reading // by pipeline and topic
@@ -36,8 +36,8 @@ func readDirectory(ctx context.Context, cluster client.Cluster) (*readerDirector
 	return d, nil
 }
 
-// readersOf returns the sorted names of the pipelines that read what some nodes write, by topic. counts, unless it is
-// nil, selects among the readers.
+// readersOf returns, for each topic that the nodes write, the sorted names of the pipelines that read it. If counts is
+// not nil, only the readers for which it returns true are included.
 func (d *readerDirectory) readersOf(nodes []*dsl.Node, counts func(sink *dsl.Node, how committed.Reading) bool) map[string][]string {
 	readers := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(d.reads)) {
@@ -50,7 +50,8 @@ func (d *readerDirectory) readersOf(nodes []*dsl.Node, counts func(sink *dsl.Nod
 	return readers
 }
 
-// findReaders returns the sorted names of the other pipelines that read some of a pipeline's sinks; see directory.readersOf.
+// findReaders returns the sorted names of the other pipelines that read any of the given sinks; see
+// readerDirectory.readersOf.
 func findReaders(ctx context.Context, o Options, sinks []*dsl.Node, counts func(*dsl.Node, committed.Reading) bool) ([]string, error) {
 	if !slices.ContainsFunc(sinks, func(n *dsl.Node) bool { return n.Sink.Topic+n.Sink.TopicPrefix != "" }) {
 		return nil, nil
@@ -62,13 +63,14 @@ func findReaders(ctx context.Context, o Options, sinks []*dsl.Node, counts func(
 	return namesIn(d.readersOf(sinks, counts), o.Graph.Name), nil
 }
 
-// countsEachRecord reports whether a reader counts a row that a sink writes again once more. One whose way of reading
-// is unknown is taken to read a table as a table.
+// countsEachRecord reports whether a reader would count a row twice if the sink wrote it again. If it is unknown how
+// the reader reads the topic, it is assumed to read a table's topic as a table.
 func countsEachRecord(sink *dsl.Node, how committed.Reading) bool {
 	return how == committed.AsStream || how == committed.UnknownReading && sink.Table == nil
 }
 
-// ranEarlierRelease reports whether an earlier release has made the last commit of a reader whose splits topic the caller may read.
+// ranEarlierRelease reports whether a pipeline's last commit was made by an earlier release, which did not record how
+// it reads its topics. It returns false if the caller may not read the pipeline's splits topic.
 func (d *readerDirectory) ranEarlierRelease(pipeline string) bool {
 	return slices.Contains(slices.Collect(maps.Values(d.reads[pipeline])), committed.UnknownReading)
 }
@@ -99,7 +101,8 @@ func (d *readerDirectory) writers(ctx context.Context) (map[string][]string, err
 	return writers, nil
 }
 
-// downstreamOf returns a pipeline and all that read its results, however indirectly. Each follows those that it reads.
+// downstreamOf returns a pipeline and all pipelines that read its results, directly or indirectly. Each pipeline comes
+// after the pipelines that it reads.
 func (d *readerDirectory) downstreamOf(first Options, open func(name string) (Options, error)) ([]Options, error) {
 	var order []Options
 	var visit func(o Options, path []string) error

@@ -19,8 +19,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// ListPipelines returns the sorted names of the pipelines that have run on a cluster, or have failed to start. It
-// finds those whose status topic the caller may describe, or else their splits topic and their group.
+// ListPipelines returns the sorted names of the pipelines that have run on a cluster, or have failed to start. It finds
+// a pipeline if the caller may describe its status topic, or else both its splits topic and its group.
 func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error) {
 	topics, err := client.New(cluster, client.Options{}).ListTopics(ctx)
 	if err != nil {
@@ -53,9 +53,10 @@ func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error
 }
 
 // ReportFailure records why a pipeline could not be started, for failures before Open; Open and Run report their own.
-// The caller hides secrets. A pipeline without workers then shows as failed. One that runs keeps its
-// status, and has LastError.Refused until a worker starts or ReportFailure is called with nil. That also ends
-// the state failed, if ReportFailure has caused it. An error that is reported again while it stands keeps its first time.
+// The caller must hide secrets in err. A pipeline without workers then shows as failed. A running pipeline keeps its
+// status, and has LastError.Refused until a worker starts or ReportFailure is called with nil. A call with nil also
+// ends the status failed, if ReportFailure has caused it. An error that is reported again while it still applies keeps
+// its first time.
 //
 // If err has a method Advice() string, its result follows the error's text for as long as the error applies.
 func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err error) error {
@@ -102,11 +103,12 @@ func (p *Pipeline) reportOpenFailure(cause error) {
 	}
 }
 
-// startReporter returns the link of a run to the status topic.
+// startReporter starts the reporter, which writes the run's reports to the status topic and reads pauses and holds from
+// it.
 func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
 	o, s := &p.options, p.shard
 	self := statuslog.Report{Worker: o.Worker, Version: s.Version, Build: statuslog.Build(), Console: o.Console, File: o.File}
-	self.Host, _ = os.Hostname() // a report does without either
+	self.Host, _ = os.Hostname() // the host and the directory are optional in a report
 	self.Dir, _ = filepath.Abs(o.Dir)
 	described, err := outputs.Of(o.Graph).Encode()
 	if err != nil {
@@ -124,7 +126,8 @@ func (p *Pipeline) paused() (bool, <-chan struct{}) {
 	return pause.On, changed
 }
 
-// awaitHold waits until the pipeline is held, or until it is not. It returns false if ctx ends first.
+// awaitHold waits until the pipeline is held, if held is true, or else until it is not held. It returns false if ctx
+// ends first.
 func (p *Pipeline) awaitHold(ctx context.Context, held bool) bool {
 	for ctx.Err() == nil {
 		_, hold, changed := p.reporter.Orders()

@@ -18,8 +18,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// groupMembership is a worker's time in the group: a run, or the part of one between holds. Its own goroutine runs shard
-// 0, or stands by for it. Others follow the group and the layout, and run the further shards that the worker is given.
+// groupMembership is a worker's time in the group: a run, or the part of a run between two Holds. The goroutine that
+// calls run runs shard 0, or stands by for it. Background goroutines follow the group and the layout, and run the other
+// shards that the worker is assigned.
 type groupMembership struct {
 	*Pipeline
 	group  *workerGroup
@@ -28,13 +29,13 @@ type groupMembership struct {
 
 	ctx        context.Context    // ends when the shards that are stopping must give up
 	giveUp     context.CancelFunc // ends ctx
-	abandoned  atomic.Bool        // Run has returned without it
+	abandoned  atomic.Bool        // Run has returned without waiting for the shards; see runUnlessStuck
 	background sync.WaitGroup
 	fenced     error // set by release if another process has taken the worker's name
 
 	mu          sync.Mutex
-	otherShards map[int]*shard.Shard // that are running
-	failure     error                // the first of any goroutine but its own
+	otherShards map[int]*shard.Shard // the running shards other than 0, by index
+	failure     error                // the first error of a background goroutine
 }
 
 func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *groupMembership {
@@ -52,12 +53,12 @@ func (w *groupMembership) newRunner(s *shard.Shard) *runner {
 	return r
 }
 
-// defaultCutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps
-// left may keep that away, and the worker's shards then move as after a crash.
+// defaultCutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps left
+// can delay the cut beyond that. The worker's shards then move to other workers as after a crash.
 const defaultCutGrace = 5 * time.Second
 
 // leaveWhenAsked makes the worker leave once ctx is done or the pipeline is held, and calls giveUp stopTimeout later.
-// Call over when the shards have ended. It reports whether they were asked to.
+// The caller must call over when the shards have ended; over reports whether they were asked to end.
 func (w *groupMembership) leaveWhenAsked(ctx context.Context, giveUp func()) (over func() (asked bool)) {
 	leave := func() {
 		time.AfterFunc(stopTimeout, giveUp)
@@ -130,8 +131,9 @@ func (w *groupMembership) awaitFirstShard(ctx context.Context) (*membership.Leas
 	return lease, w.waitWhileHeld(ctx, w.reporter.Leading)
 }
 
-// waitWhileHeld reads the latest orders, and waits while they hold the pipeline. A holder gives its order and then waits for
-// an empty group, so a worker that has joined and then finds no hold cannot be overlooked.
+// waitWhileHeld calls read to fetch the latest orders from the status topic, and then waits while the pipeline is held.
+// Hold writes its order and then waits for an empty group, so it cannot overlook a worker that has joined and then
+// finds no hold.
 func (w *groupMembership) waitWhileHeld(ctx context.Context, read func(context.Context) error) error {
 	if err := read(ctx); err != nil {
 		return err
@@ -185,7 +187,7 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 	return nil
 }
 
-// createTopics creates the missing topics, but no stream's topic a second time.
+// createTopics creates the missing topics. It fails rather than recreate the topic of a stream's sink.
 func (w *groupMembership) createTopics(ctx context.Context) error {
 	if err := w.shard.Log.CheckStreamTopics(ctx); err != nil {
 		return err
@@ -220,7 +222,8 @@ func (w *groupMembership) workers() int {
 	return max(g.Options.Workers, 1)
 }
 
-// supervise starts each further shard that the worker gets, until it stops.
+// supervise starts each shard other than 0 that the group assigns to the worker, until the worker stops. It also starts
+// the standby and the watch on the layout.
 func (w *groupMembership) supervise() {
 	ctx, cancel := w.shard.UntilStopped(w.ctx)
 	defer cancel()
@@ -229,7 +232,7 @@ func (w *groupMembership) supervise() {
 	for ended := wait.NewSignal(); ctx.Err() == nil; {
 		view, changed := w.group.member.View()
 		if view.Shards > 1 || len(view.Assigned) > 1 || w.options.Graph.Options.Workers > 1 || w.group.Layout() != nil {
-			watch() // any other worker has no need to read each epoch's record
+			watch() // a pipeline with one worker need not read each epoch's record
 		}
 		for _, index := range view.Assigned {
 			w.startShard(index, ended)
@@ -336,7 +339,7 @@ const defaultLeaveTimeout = 2 * time.Second
 func (w *groupMembership) release(outcome error) error {
 	owned := w.shard.Owned()
 	err := w.shard.Resign(w.ctx)
-	if m := w.group.member; m != nil && !replaced(outcome) && !w.abandoned.Load() { // the name is now its successor's
+	if m := w.group.member; m != nil && !replaced(outcome) && !w.abandoned.Load() { // a replaced worker's name now belongs to its successor
 		ctx, cancel := context.WithTimeout(context.Background(), w.leaveTimeout)
 		defer cancel()
 		if err := m.Leave(ctx); replaced(err) {

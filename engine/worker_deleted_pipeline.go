@@ -8,10 +8,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// stopIfDeleted ends the run of a worker whose pipeline was deleted while it was frozen or cut off. It would otherwise
-// create the topics again and repeat all output. That is no failure, after which a supervisor would do just that.
+// stopIfDeleted ends the run of a worker whose pipeline was deleted while the worker was frozen or cut off. The worker
+// would otherwise recreate the topics and repeat all output. The run ends without an error, because after an error a
+// supervisor would restart the worker, with the same effect.
 //
-// If the status topic is still there, the splits topic was merely lost, and the take-over explains that.
+// If the status topic still exists, the pipeline was not deleted but has lost its splits topic, which the take-over
+// reports.
 func (w *groupMembership) stopIfDeleted(ctx context.Context) error {
 	s := w.shard
 	if _, err := s.Client.DescribeTopic(ctx, s.Plan.SplitsTopic()); !errors.Is(err, client.ErrUnknownTopic) {

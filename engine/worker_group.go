@@ -12,12 +12,12 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// workerGroup is what the shards of a worker know of the others, for one run. It implements shard.Group, and decides
-// when the worker may stop.
+// workerGroup is what a worker's shards know of the pipeline's other workers, during one groupMembership. It implements
+// shard.Group, and decides when the worker may stop.
 //
-// A worker whose shards commit in lockstep is engaged. Asked to stop, it goes on as a full member, and even
-// takes further shards, until the pipeline is at a cut. So the last worker to leave always leaves a cut, from
-// which any version can begin.
+// A worker is engaged while its shards commit in lockstep with other shards. If an engaged worker is asked to stop, it
+// remains a full member, and even accepts more shards, until the pipeline is at a cut. So the last worker to leave
+// always leaves the pipeline at a cut, from which any version can begin.
 type workerGroup struct {
 	version string
 	member  *membership.Member // nil until the first take-over has passed its checks
@@ -57,6 +57,7 @@ func (g *workerGroup) Wanted() (shards int, version string) {
 // Alone implements shard.Group.
 func (g *workerGroup) Alone() bool { return len(g.currentView().Workers) <= 1 }
 
+// holds reports whether the group has assigned a shard to this worker.
 func (g *workerGroup) holds(shard int) bool { return slices.Contains(g.currentView().Assigned, shard) }
 
 // Has implements shard.Group.
@@ -64,7 +65,7 @@ func (g *workerGroup) Has(version string) bool {
 	return slices.ContainsFunc(g.currentView().Workers, func(w membership.Worker) bool { return w.Version == version })
 }
 
-// join makes a member the worker's.
+// join sets the worker's membership in the consumer group.
 func (g *workerGroup) join(m *membership.Member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -83,7 +84,7 @@ func (g *workerGroup) currentView() membership.View {
 	return v
 }
 
-// observeLayout takes note of a layout, unless a later one is known.
+// observeLayout records a layout and passes it to the member, unless a later layout is known.
 func (g *workerGroup) observeLayout(l *layout.Layout) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -97,7 +98,7 @@ func (g *workerGroup) observeLayout(l *layout.Layout) {
 	g.notify()
 }
 
-// onViewChange is called after the view has changed.
+// onViewChange wakes the goroutines that wait for a change of the group. It disengages a worker that has no shard left.
 func (g *workerGroup) onViewChange(v membership.View) {
 	if len(v.Assigned) == 0 {
 		g.disengage()
@@ -145,7 +146,8 @@ func (g *workerGroup) isEngaged() bool {
 	return g.engaged
 }
 
-// disengage is called when no cut depends on this worker.
+// disengage records that no cut depends on this worker any more. If the worker is waiting to leave, its shards stop
+// now.
 func (g *workerGroup) disengage() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -155,8 +157,8 @@ func (g *workerGroup) disengage() {
 	}
 }
 
-// leave asks the worker to stop: at once, or if it is engaged at the next cut, but no later than grace. It
-// calls uncut if that runs out.
+// leave stops the worker's shards. An engaged worker first waits for the next cut, for at most grace, and calls uncut
+// if that time runs out.
 func (g *workerGroup) leave(grace time.Duration, uncut func()) {
 	g.mu.Lock()
 	if !wait.Ready(g.leaving) {

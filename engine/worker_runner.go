@@ -20,16 +20,17 @@ type runner struct {
 	*shard.Shard
 	group  *workerGroup
 	policy *StatePolicy
-	// rebuilding is set from when a take-over finds a rebuild due until one succeeds, also across a hold. A commit
-	// does not show that: a suspended shard commits on its way to the cut, and the new state can take several.
+	// rebuilding is set from the moment that a take-over finds a rebuild due until a rebuild succeeds, even across a
+	// Hold. A commit does not prove success: a suspended shard commits on its way to the cut, and the new state can
+	// take several commits.
 	rebuilding *atomic.Bool
 	// await returns once the worker holds the shard, and may take it over.
 	await func(context.Context) (*membership.Lease, error)
-	// leave makes the worker stop at the next cut. failure is then the result of the run.
+	// leave makes the worker stop at the next cut. The run then returns failure, the error that has caused this.
 	leave   func()
 	failure error
 
-	work       *upgrade.Work // of the latest take-over
+	work       *upgrade.Work // the rebuilds and refreshes that the latest take-over has found necessary
 	ended      uint64        // the epoch of the last layout that is known to be over
 	takingOver bool
 	// reporter is set for shard 0, whose worker describes the outputs.
@@ -89,7 +90,7 @@ func (r *runner) afterCommit(ctx context.Context) {
 	}
 }
 
-// takeOver makes this worker the shard's and loads its last committed epoch, in this order:
+// takeOver makes this worker the shard's owner, and loads the last committed epoch, in this order:
 //
 //  1. check all that can refuse the run, while a refusal still disturbs no running worker;
 //  2. join the group, and stand by until it assigns the shard to this worker;
@@ -100,7 +101,8 @@ func (r *runner) afterCommit(ctx context.Context) {
 //  7. rebuild state that a changed operator cannot read, in separate epochs, and delete unused state;
 //  8. restore the state up to the changelog's end.
 //
-// It returns nil without the shard if it has found or made another layout, or has waited for a pause or a rewind, and must begin again.
+// It returns nil without owning the shard if it has found or committed another layout, or has waited for a pause or a
+// rewind. The caller must then call it again.
 func (r *runner) takeOver(ctx context.Context) (err error) {
 	ctx, cancel := r.UntilStopped(ctx)
 	defer cancel()
@@ -131,7 +133,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 		r.ended = expected.Epoch
 		return nil
 	case err != nil && r.Distributed() && r.Last.Layout.Version != r.Version && r.group.Has(r.Last.Layout.Version):
-		return r.group.awaitChange(ctx) // likewise, now that the group knows the layout
+		return r.group.awaitChange(ctx) // the shard is about to go to the layout's version, now that the group knows it
 	case err != nil:
 		return err
 	}
@@ -145,7 +147,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if err := r.Resume(ctx, found); err != nil {
 		return err
 	}
-	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.EndFlush) { // both would write results
+	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.EndFlush) { // a rebuild and a flush would both write results
 		r.Progress.Life.Set(StatusPaused, "")
 		select {
 		case <-changed:
@@ -205,7 +207,7 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 	return r.Restore(ctx)
 }
 
-// cut does the shard's part of a cut.
+// cut handles an execution that has ended at a cut. A take-over follows.
 func (r *runner) cut(ctx context.Context) error {
 	if r.Distributed() {
 		r.ended = r.Last.Layout.Epoch

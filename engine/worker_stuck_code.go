@@ -47,8 +47,8 @@ func (p *Pipeline) runUnlessStuck(ctx context.Context, run func() error) error {
 	}
 }
 
-// stuckLimit returns how long a node's call must have lasted for a stop to give up, after it has waited that long.
-// A sink has a context, and may return when that ends.
+// stuckLimit returns how long a node's call must have lasted before a stop gives up on it. waited is how long the stop
+// has been waiting. A sink gets more time, since it has a context and may return when that ends.
 func stuckLimit(n *dsl.Node, waited time.Duration) time.Duration {
 	switch {
 	case waited >= stopTimeout+lastGrace:

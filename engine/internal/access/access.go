@@ -26,7 +26,7 @@ type permission struct {
 type RightsMissing struct {
 	Pipeline  string
 	Principal string // "" if unknown
-	Action    string // of a command on the pipeline, such as "deleting"; "" for the pipeline's own run
+	Action    string // what a command was doing to the pipeline, such as "deleting"; "" for the pipeline's own run
 	Cause     error  // the denied request; nil if the startup check failed
 
 	permissions []permission // empty if they cannot be determined
@@ -77,11 +77,11 @@ type Needs struct {
 	Principal       string   // "" if unknown
 	TransactionalID string   // "" if it has no transactions
 	IntakeIDs       []string // the transactional IDs of its sources
-	ShardIDs        []string // those of further shards
+	ShardIDs        []string // the transactional IDs of the shards other than 0
 	Topics          []plan.Topic
 }
 
-// TopicNames returns the topics whose rights the other methods must be given.
+// TopicNames returns the topics whose rights the caller must look up for Check, CheckTopics and Explain.
 func (a Needs) TopicNames() (all []string) {
 	for _, t := range a.Topics {
 		all = append(all, t.Name)
@@ -107,14 +107,15 @@ func (a Needs) CheckTopics(have map[string]client.TopicRights) error {
 	return nil
 }
 
-// Explain adds the missing ACLs to an authorization error. have is nil if the topics' rights are unknown.
+// Explain adds the missing ACLs to an authorization error. have is nil if the topics' rights are unknown. joined is
+// whether the worker has already used its group and its transactional ID.
 func (a Needs) Explain(cause error, have map[string]client.TopicRights, joined bool) *RightsMissing {
 	var permissions []permission
 	if have != nil {
 		permissions = a.missingOnTopics(have, cause)
 	}
 	switch {
-	case !joined: // the pipeline needs these next
+	case !joined: // the pipeline will need the group and the transactional IDs next
 		permissions = a.withMembership(permissions)
 	case errors.Is(cause, kerr.GroupAuthorizationFailed):
 		permissions = append(permissions, permission{"read", "group", a.Pipeline})
@@ -147,10 +148,10 @@ func (a Needs) missingOnTopics(have map[string]client.TopicRights, cause error) 
 		has := have[t.Name]
 		lacks := operations(t) &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
-		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
+		if has.Missing && has.Allowed == 0 { // the broker reports no rights on a missing topic
 			lacks = 0
 		}
-		if has.Missing && rejected || hidden && t.Own { // a hidden one may have to be created too
+		if has.Missing && rejected || hidden && t.Own { // a topic that the ACLs hide may have to be created too
 			lacks |= client.CreateOperation &^ has.Allowed
 		}
 		if lacks != 0 {

@@ -21,9 +21,9 @@ type Assignment struct {
 // Assignment returns the assignment of a shard, whether or not the worker holds it.
 func (m *Member) Assignment(shard int) *Assignment { return &Assignment{m, shard} }
 
-// Acquire returns the worker's lease, which a heartbeat has just confirmed: a process that wakes
-// from a pause must not act on what it knew before. If the worker does not hold the shard, Acquire
-// calls standBy and waits, or returns ErrReplaced if standBy is nil.
+// Acquire returns the worker's lease on the shard, after confirming it with a heartbeat: a process that wakes from a
+// pause must not act on what it knew before. If the worker does not hold the shard, Acquire calls standBy and waits, or
+// returns ErrReplaced if standBy is nil.
 //
 // If the group refuses the worker, Acquire returns the reason. The next call joins again, unless
 // another process has taken the worker's name.
@@ -62,7 +62,7 @@ func (a *Assignment) Acquire(ctx context.Context, standBy func()) (*Lease, error
 // Lease is an unbroken series of generations that assign a shard to this worker. No other
 // worker has been told to run the shard since the first of them.
 type Lease struct {
-	generation atomic.Pointer[client.Generation] // the latest of them
+	generation atomic.Pointer[client.Generation] // the latest generation of the series
 	Lost       chan struct{}                     // closed when the lease ends
 	Err        error                             // read after Lost is closed
 }

@@ -1,5 +1,9 @@
-// Package membership keeps a worker in its pipeline's consumer group, which says who should run which
-// shard. It fences nobody: the shards' transactional IDs do.
+// Package membership keeps a worker in its pipeline's consumer group, which decides which worker should run which
+// shard. The group fences nobody: the shards' transactional IDs do that.
+//
+// Each worker joins with a claim (layout.Claim): its version, its shards and its warm state partitions. The group's
+// leader computes a roster (layout.Roster), which assigns all shards, and every worker receives the whole roster. A
+// legacy worker runs an early release that knows neither claims nor shards; see layout.Worker.Released.
 package membership
 
 import (
@@ -32,18 +36,18 @@ const (
 // Options configures a membership.
 type Options struct {
 	Client   *client.Client
-	Name     string        // of the group
+	Name     string        // the name of the group, which is the pipeline's name
 	Instance string        // the worker's group instance ID: the group's name, a slash and the worker's
 	Topic    string        // has one partition, which stands for shard 0
 	Session  time.Duration // doubled while the brokers refuse it
 	Logger   *slog.Logger
 
-	Version    string         // of the pipeline
+	Version    string         // the version of the pipeline
 	Workers    int            // options.workers, or 1 if the pipeline cannot be distributed; default 1
 	Partitions int            // options.state_partitions; default 1
 	Stateless  bool           // the pipeline has no keyed state, so the worker is always warm
 	Console    string         // the URL of the worker's console, or ""
-	Layout     *layout.Layout // the last one known, or nil
+	Layout     *layout.Layout // the latest known layout, or nil
 }
 
 // Member keeps a worker in its pipeline's group. It is safe for concurrent use.
@@ -51,30 +55,30 @@ type Options struct {
 // A worker that stopped its shards to rejoin would pause results whenever a standby comes or
 // goes. So a goroutine follows the group's rebalances, and the shards only see leases.
 type Member struct {
-	o             Options // Session belongs to the goroutine
+	o             Options // only the goroutine of follow may use o.Session
 	name          string
 	setup         layout.Setup
-	maybeOutdated wait.Signal  // hasNews may be true
+	maybeOutdated wait.Signal  // notified when rosterOutdated may have become true
 	claim         layout.Claim // Assigned and Generation of the last assignment; belongs to the goroutine
 
 	mu        sync.Mutex // guards all below
 	group     *client.Group
-	run       *run // the latest
+	run       *run // the latest run of the goroutine
 	left      bool
 	current   *client.Generation // nil while joining
 	leases    map[int]*Lease     // by shard
 	published chan struct{}      // closed when current or leases change
 
-	layout      *layout.Layout // the summary of the newest
+	layout      *layout.Layout // a summary of the newest known layout
 	warm        layout.Set
-	roster      *layout.Roster // the last; nil before the first
+	roster      *layout.Roster // the latest roster; nil before the first assignment
 	scaler      layout.Scaler
 	timer       *time.Timer // updates the view when the scaler is due
 	view        View
 	viewChanged chan struct{}
 }
 
-// run is one run of the goroutine.
+// run is one lifetime of the goroutine that follows the group.
 type run struct {
 	stop context.CancelFunc
 	done chan struct{}
@@ -103,7 +107,7 @@ func (m *Member) newGroup() *client.Group {
 // Start joins the group in the background. If the group refuses the worker, Acquire says why.
 func (m *Member) Start() { m.start() }
 
-// start starts the goroutine, unless it runs or must not run again.
+// start starts the goroutine, unless it is running, the worker has been fenced, or the worker has left.
 func (m *Member) start() *run {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -166,7 +170,8 @@ func (m *Member) follow(ctx context.Context) error {
 	}
 }
 
-// awaitEnd returns why a generation has ended: ErrRebalance also if the worker has news for the group.
+// awaitEnd waits until a generation ends, and returns the reason. It also returns ErrRebalance if the roster is
+// outdated, so that the worker rejoins with a new claim.
 func (m *Member) awaitEnd(ctx context.Context, gen *client.Generation) error {
 	for {
 		select {
@@ -218,8 +223,9 @@ func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 	}
 }
 
-// assignors returns the protocols to offer, with the worker's claim. Once a layout exists, they keep
-// released workers out of the group, unless one is in it already: as its leader it would assign no shards.
+// assignors returns the group protocols to offer, each with the worker's claim. Once a layout exists, it omits
+// legacyProtocol. That keeps legacy workers out of the group, because as its leader a legacy worker would assign no
+// shards. withReleased adds the protocol anyway, for a group that already has such a worker.
 func (m *Member) assignors(withReleased bool) []client.Assignor {
 	m.mu.Lock()
 	m.claim.Setup = m.setup
@@ -235,9 +241,9 @@ func (m *Member) assignors(withReleased bool) []client.Assignor {
 	return []client.Assignor{own, released}
 }
 
-// accept publishes a generation, unless its roster was made for an earlier process of the worker's name.
-// A static member that restarts causes no rebalance, whatever it claims. It then joins again: the
-// claim's new Generation makes the coordinator see a change.
+// accept publishes a generation, and reports whether it has. It declines a roster that was computed for an earlier
+// process with the worker's name: a static member that restarts causes no rebalance, whatever it claims. The worker
+// then joins again, and the claim's new Generation makes the group coordinator see a change.
 func (m *Member) accept(gen *client.Generation) bool {
 	roster := readRoster(gen.Assignment)
 	if roster == nil {
@@ -255,7 +261,8 @@ func (m *Member) accept(gen *client.Generation) bool {
 	return true
 }
 
-// impliedRoster returns the roster that a released leader implies: whoever has the partition has all shards.
+// impliedRoster returns a roster for a generation whose leader is a legacy worker, which sends none. The worker that is
+// assigned the topic's partition runs all shards.
 func (m *Member) impliedRoster(gen *client.Generation) *layout.Roster {
 	self := layout.Claim{Worker: layout.Worker{Name: m.name, Setup: m.setup}, Layout: m.claim.Layout}
 	if len(gen.Partitions) > 0 {
@@ -269,8 +276,8 @@ func (m *Member) impliedRoster(gen *client.Generation) *layout.Roster {
 	return r
 }
 
-// publish records the current generation, or with nil that there is none. lost ends all leases.
-// The caller holds mu.
+// publish records the current generation, which is nil while the worker has none, and updates the leases. If lost is
+// not nil, all leases end with that error. The caller holds mu.
 func (m *Member) publish(gen *client.Generation, lost error) {
 	defer broadcast(&m.published)
 	m.current = gen

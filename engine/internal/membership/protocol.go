@@ -14,13 +14,13 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// A subscription's user data is a layout.Claim, and an assignment's is the layout.Roster. Both are JSON,
-// compressed with DEFLATE: the coordinator stores a roster for every member, all in one record.
-// Shard 0 is also the splits topic's partition, which is all that a released worker understands.
+// A subscription's user data is a layout.Claim, and an assignment's user data is the layout.Roster. Both are JSON,
+// compressed with DEFLATE, because the group coordinator stores a roster for every member, all in one record. The
+// worker of shard 0 is also assigned the splits topic's partition, which is all that a legacy worker understands.
 
 const (
 	protocol = "millrace"
-	// legacyProtocol is the only one that released workers offer. They follow whatever the leader assigns.
+	// legacyProtocol is the only protocol that legacy workers offer. They follow whatever the leader assigns.
 	legacyProtocol = "roundrobin"
 
 	// maxUserData bounds decompressed user data. A worker takes about 150 bytes of a roster.
@@ -60,7 +60,7 @@ func (a assignor) Assign(members []client.GroupMember, _ map[string]int32) (map[
 // nameOf returns the name of the worker with a group instance ID.
 func nameOf(group, instance string) string { return strings.TrimPrefix(instance, group+"/") }
 
-// readClaim returns a member's claim. A member without a valid one counts as a released worker.
+// readClaim returns a member's claim. A member without a valid claim counts as a legacy worker.
 func readClaim(group string, m client.GroupMember) (c layout.Claim) {
 	if !decode(m.UserData, &c) || c.Released() || !valid(c.Worker) || !inRange(c.Layout.Count()) {
 		c = layout.Claim{Generation: math.MaxInt32}
@@ -73,7 +73,7 @@ func readClaim(group string, m client.GroupMember) (c layout.Claim) {
 	return c
 }
 
-// readRoster returns an assignment's roster, or nil if the leader is a released worker.
+// readRoster returns an assignment's roster, or nil if the leader is a legacy worker.
 func readRoster(a client.Assignment) *layout.Roster {
 	var r layout.Roster
 	if !decode(a.UserData, &r) || !inRange(r.Partitions) || !inRange(r.Running) || !inRange(r.Target) ||

@@ -16,13 +16,14 @@ import (
 type View struct {
 	Assigned []int   // the shards that the worker holds, ascending
 	Follow   []int32 // the state partitions to keep warm
-	// Shards is how many shards the next layout should have, delays applied; 0 before the first assignment.
+	// Shards is how many shards the next layout should have, once layout.Scaler has delayed any rescale. It is 0 before
+	// the first assignment.
 	Shards  int
 	Version string // the version that should run
 	Workers []Worker
 }
 
-// Worker is a member of the group. A released worker has no Version.
+// Worker is a member of the group. A legacy worker has no Version.
 type Worker struct {
 	Name, Version, Console string
 	Workers                int
@@ -31,21 +32,22 @@ type Worker struct {
 	Why                    string // why it stands by, or ""
 }
 
-// View returns the current view, and a channel that is closed when it changes, also with time alone.
+// View returns the current view, and a channel that is closed when the view changes. It can change without a rebalance,
+// when the delay of a rescale expires.
 func (m *Member) View() (View, <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.view, m.viewChanged
 }
 
-// Announce tells the member of a layout that the worker has seen. It ignores all but the newest, and
-// rejoins only if the assignment could change.
+// Announce passes a layout that the worker has seen to the member. The member keeps only the newest layout, and rejoins
+// only if the assignment could change.
 func (m *Member) Announce(l *layout.Layout) {
 	m.update(func() { m.layout = layout.Newer(m.layout, l.Summary()) })
 }
 
-// SetWarm sets the state partitions whose checkpoints here are caught up. The member rejoins only if
-// the group waits for that.
+// SetWarm sets the state partitions whose local checkpoints are caught up. The member rejoins only if the group is
+// waiting for this worker to become warm.
 func (m *Member) SetWarm(partitions []int32) {
 	m.update(func() { m.warm = layout.SetOf(partitions) })
 }
@@ -79,7 +81,8 @@ func (m *Member) update(change func()) {
 	}
 }
 
-// rosterOutdated reports whether the worker knows something that changes the roster. The caller holds mu.
+// rosterOutdated reports whether a rebalance would change the roster, because the worker has seen a newer layout or has
+// become warm. The caller holds mu.
 func (m *Member) rosterOutdated() bool {
 	own := m.roster.Find(m.name)
 	return m.roster.OutdatedBy(m.layout) || own.Cold && !m.roster.IsCold(own, m.warm)
@@ -101,8 +104,8 @@ func workersOf(r *layout.Roster, running int) (workers []Worker) {
 	return workers
 }
 
-// Describe returns the workers of a group by name, without joining it. While the group rebalances,
-// the coordinator may tell only their names.
+// Describe returns the workers of a group, sorted by name, without joining it. While the group rebalances, the group
+// coordinator may report only their names.
 func Describe(ctx context.Context, c *client.Client, group string) ([]Worker, error) {
 	members, err := c.DescribeGroup(ctx, group)
 	if err != nil {

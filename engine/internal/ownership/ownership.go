@@ -1,5 +1,6 @@
-// Package ownership implements connectors.Ownership. It carries the connectors' questions to the
-// coordinator, whose commits answer them. It writes nothing itself.
+// Package ownership implements connectors.Ownership, through which a connector asks for its committed UID, or for proof
+// that its worker still runs the pipeline. Such a request is called a question. The package passes questions to the
+// shard's coordinator, whose next successful commit answers them. It writes nothing itself.
 package ownership
 
 import (
@@ -22,7 +23,7 @@ var ErrLost = connectors.Transient(errors.New("this worker no longer runs the pi
 //
 // Await and Of may be called from any goroutine. The other methods belong to the coordinator.
 type Owner struct {
-	wakeup wait.Signal // of the coordinator
+	wakeup wait.Signal // wakes the coordinator
 
 	mu         sync.Mutex
 	leadership *leadership        // nil while the worker does not lead
@@ -30,14 +31,14 @@ type Owner struct {
 	users      map[*dsl.Node]bool // the nodes that have asked in this leadership
 }
 
-// leadership is guarded by Owner.mu.
+// leadership is one period in which the worker leads. Its fields are guarded by Owner.mu.
 type leadership struct {
-	done            chan struct{}                // closed at its end
-	uids            map[*dsl.Node]connectors.UID // committed
-	asked, answered uint64                       // counts of questions
+	done            chan struct{}                // closed when the leadership ends
+	uids            map[*dsl.Node]connectors.UID // the committed UIDs
+	asked, answered uint64                       // how many questions have been asked, and answered
 }
 
-// Questions is what a commit answers: all that was asked before it began.
+// Questions is the set of questions that a commit answers: all that were asked before the commit began.
 type Questions struct {
 	// Users are the nodes that must have a UID afterwards.
 	Users []*dsl.Node
@@ -51,7 +52,7 @@ func New(wakeup wait.Signal) *Owner {
 	return &Owner{wakeup: wakeup, changed: make(chan struct{}), users: map[*dsl.Node]bool{}}
 }
 
-// Begin begins a leadership with the committed UIDs, unless one has begun.
+// Begin begins a leadership with the committed UIDs. It does nothing if the worker already leads.
 func (o *Owner) Begin(uids map[*dsl.Node]connectors.UID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,7 +83,7 @@ func (o *Owner) Wanted() bool {
 	return o.leadership != nil && o.leadership.asked > o.leadership.answered
 }
 
-// Questions is called when a commit begins.
+// Questions returns the unanswered questions. The coordinator calls it when a commit begins.
 func (o *Owner) Questions() Questions {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -92,7 +93,8 @@ func (o *Owner) Questions() Questions {
 	return Questions{slices.Collect(maps.Keys(o.users)), o.leadership, o.leadership.asked}
 }
 
-// Answer is called once that commit has succeeded. uids returns the UIDs that are now committed.
+// Answer wakes the connectors that asked q, once the commit has succeeded. uids returns the UIDs that are now
+// committed.
 func (o *Owner) Answer(q Questions, uids func() map[*dsl.Node]connectors.UID) {
 	if q.leadership == nil {
 		return
@@ -109,7 +111,7 @@ func (o *Owner) broadcast() {
 	o.changed = make(chan struct{})
 }
 
-// Await waits for a leadership. The result is canceled with ctx, and with ErrLost when the leadership ends.
+// Await waits until the worker leads. It returns a child of ctx that is canceled with ErrLost when the leadership ends.
 func (o *Owner) Await(ctx context.Context) (context.Context, error) {
 	var t *leadership
 	err := o.until(ctx, nil, func() bool {
@@ -130,7 +132,7 @@ func (o *Owner) Await(ctx context.Context) (context.Context, error) {
 	return ctx, nil
 }
 
-// until waits until done, which it calls with the lock held, or until lost is closed.
+// until waits until done returns true, and calls it with the lock held. It returns ErrLost if lost is closed first.
 func (o *Owner) until(ctx context.Context, lost <-chan struct{}, done func() bool) error {
 	for {
 		o.mu.Lock()
@@ -166,7 +168,7 @@ func (s service) Confirm(ctx context.Context) error {
 	return err
 }
 
-// ask returns the node's UID. It waits for a commit if there is none yet, or if confirm is set.
+// ask returns the node's UID. It waits for a commit if the node has no UID yet, or if confirm is set.
 func (s service) ask(ctx context.Context, confirm bool) (uid connectors.UID, err error) {
 	o := s.owner
 	var t *leadership

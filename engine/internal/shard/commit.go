@@ -19,7 +19,7 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 		return err
 	}
 	if s.open.afterEmpty = !corrected && !s.Distributed() && !s.Commits.HasChanges(acks) && !s.timeNeedsCommit(ctx, acks); s.open.afterEmpty {
-		s.ledgers.finalize() // they may have been written without a change
+		s.ledgers.finalize() // the ledgers may have been written to without a net change
 		return nil
 	}
 	if err := s.confirmPartitions(ctx); err != nil {
@@ -34,8 +34,9 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	return nil
 }
 
-// leaveFullRecord ends a run with a record that earlier releases can read. All results are committed, so a worker
-// that is fenced or cut off has stopped well without it. Tasks must be paused.
+// leaveFullRecord replaces the last epoch record, if it is a delta, by a full record that earlier releases can read. A
+// failure is only logged: all results are committed, so a worker that is fenced or cut off has still stopped cleanly.
+// Tasks must be paused.
 func (s *Shard) leaveFullRecord(ctx context.Context, ex *dataflow.Execution) {
 	if !s.Last.IsDelta() {
 		return
@@ -61,8 +62,8 @@ type lastCommit struct {
 
 // timeNeedsCommit reports whether an epoch must commit for its watermarks and clocks alone.
 //
-// They also move without rows, which could cost a transaction every second. As long as that has changed no
-// state and emitted no row, nobody can tell if a crash takes it back: windows only close that much later.
+// Watermarks and clocks also move without rows, which could cost a transaction every second. As long as that has
+// changed no state and emitted no row, nobody can tell if a crash undoes the move: windows only close that much later.
 func (s *Shard) timeNeedsCommit(ctx context.Context, acks *dataflow.Acks) bool {
 	due := s.stopped(ctx) || s.Progress.RowsOut() != s.lastCommit.rowsOut || time.Since(s.lastCommit.at) >= commit.IdleEvery
 	if due && !maps.Equal(acks.Clocks, s.Last.Clocks()) {

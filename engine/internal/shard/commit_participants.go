@@ -10,6 +10,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/ownership"
 )
 
+// A participant adds its own records to each commit, and is told the outcome; see commit.Participant.
+
 // newCommitter lists the features that take part in each commit. Sinks come last, since they can wait or fail.
 func (s *Shard) newCommitter() *commit.Committer {
 	return commit.New(
@@ -55,12 +57,13 @@ func (o outboxes) Aborted(context.Context) error {
 	return nil
 }
 
-// confirmations commits the connectors' UIDs, which also proves to them that this worker still owns the pipeline.
+// confirmations commits the UIDs that connectors have asked for. The commit also proves to those connectors that this
+// worker still owns the pipeline; see package ownership.
 type confirmations struct {
 	commit.NopParticipant
 	owner *ownership.Owner
 	last  *committed.Epoch
-	asked ownership.Questions // before the latest commit
+	asked ownership.Questions // what the connectors had asked when the latest commit began
 }
 
 func (c *confirmations) Due() bool { return c.owner.Wanted() }
@@ -117,5 +120,6 @@ func (c *counters) Committed(_ context.Context, e *commit.Epoch) error {
 	return nil
 }
 
-// Discard sets what the first commit after a take-over gives up. Until then the previous version can still deliver it.
+// Discard sets the losses to report once the first commit after a take-over has succeeded. Until that commit the rows
+// are not lost, since the previous version could still deliver them.
 func (s *Shard) Discard(lost []monitor.Lost) { s.counters.discards = lost }

@@ -18,35 +18,41 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// A rewind point records matching positions of a pipeline's inputs, operators and outputs, so that a rewind with
+// --downstream can return the pipeline and its readers to it.
+
 const (
 	// pointEpochs is the distance between the rewind points of a busy pipeline. All shards choose the same epochs.
 	pointEpochs = 8
-	// pointPause is the time without a commit after which the last one is recorded too.
+	// pointPause is the age at which a point is recorded whatever its epoch, so that a pipeline that rarely commits has
+	// points too.
 	pointPause = time.Second
-	// maxPointPartitions bounds the sinks' partitions in a point, which is one record. Rows that choose their topics can reach more.
+	// maxPointPartitions bounds the sink partitions in a point, which must fit into one record. Only sinks whose rows
+	// choose their topics are likely to exceed it.
 	maxPointPartitions = 2048
 )
 
 // rewindPoints records a shard's part of each committed.RewindPoint. The offsets of an epoch's results are known only
-// when it commits, so a later epoch records the point. Among several shards a point spans some epochs; see plan.Lags.
+// when it commits, so a later epoch records the point. In a distributed layout a row takes one epoch for each exchange,
+// so a point is assembled from several epochs; see plan.Lags.
 type rewindPoints struct {
 	commit.NopParticipant
 	*Options
 	txn  *commit.Transaction
 	last *committed.Epoch
 
-	guest    bool               // the shard is a command's, and records none
-	lags     *plan.Lags         // nil if it records none
+	guest    bool               // the shard belongs to a command, and records no points
+	lags     *plan.Lags         // nil if the shard records no points
 	ends     map[string][]int64 // see committed.RewindPoint.Outputs
 	topicIDs map[string]string  // of the topics in ends that existed at the take-over
 
-	open    []*committed.RewindPoint // those of the last epochs, to which later ones add
+	open    []*committed.RewindPoint // incomplete points of the last epochs, to which later epochs add
 	ready   *committed.RewindPoint   // complete, but not recorded
-	due     bool                     // it is recorded whatever its epoch
-	written bool                     // the open epoch records it
+	due     bool                     // record ready even if its epoch is no multiple of pointEpochs
+	written bool                     // the open epoch records ready
 }
 
-// begin continues after the epoch that a take-over has loaded, which was committed at a time, or 0 if that is unknown.
+// begin resets the points after a take-over. atMs is when the loaded epoch was committed, or 0 if that is unknown.
 func (r *rewindPoints) begin(ctx context.Context, atMs int64) error {
 	r.lags = nil
 	r.open, r.ready = nil, nil
@@ -81,7 +87,8 @@ func (r *rewindPoints) usesTopics() bool {
 	})
 }
 
-// findEnds asks where the sinks' topics end. The shard is fenced, so its later records follow those offsets.
+// findEnds looks up the end offsets of the sinks' topics. Earlier workers are fenced, so all later records of this
+// shard follow those offsets.
 func (r *rewindPoints) findEnds(ctx context.Context) error {
 	r.ends, r.topicIDs = map[string][]int64{}, map[string]string{}
 	var topics []string
@@ -162,7 +169,8 @@ func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
 	return nil
 }
 
-// advanceEnds moves the ends past what the shard has written. It changes no slice, which points share.
+// advanceEnds moves the end offsets past the records that the shard has written. It replaces the slices rather than
+// changing them, since points share them.
 func (r *rewindPoints) advanceEnds() {
 	for topic, partitions := range r.txn.Topics() {
 		if !slices.ContainsFunc(r.Plan.Graph.Nodes, func(n *dsl.Node) bool { return plan.WritesTopic(n, topic) }) {
@@ -203,7 +211,8 @@ func (r *rewindPoints) advance(atMs int64, reached map[*dsl.Node]dataflow.Reache
 	}
 }
 
-// addParts adds to a point the parts of the pipeline that have a lag.
+// addParts adds to a point the sources, operators and output topics that run exactly lag epochs behind the first
+// sources.
 func (r *rewindPoints) addParts(p *committed.RewindPoint, lag int, reached map[*dsl.Node]dataflow.Reached) {
 	for _, f := range r.Plan.Sources {
 		if r.lags.Heads[f.Head] == lag {
@@ -234,7 +243,8 @@ func (r *rewindPoints) addParts(p *committed.RewindPoint, lag int, reached map[*
 	}
 }
 
-// lagOf returns the lag of the sinks that write a topic, if they all have the same.
+// lagOf returns how many epochs the sinks of a topic run behind the first sources. known is false unless they all have
+// the same lag.
 func (r *rewindPoints) lagOf(topic string) (lag int, known bool) {
 	if r.lags.Most == 0 {
 		return 0, true

@@ -19,16 +19,18 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// This file has the coordinator's main loop. Run builds an execution, and runEpoch runs and commits its epochs.
+
 // errSplitsChanged ends an execution when, for example, a topic gains partitions.
 var errSplitsChanged = errors.New("a source has new splits")
 
 // openEpoch is what the coordinator knows of the epoch that is not over yet.
 type openEpoch struct {
-	waited      time.Duration // for other shards
-	sweeping    bool          // it has tombstones, corrections or waiting rows to write, even without input
+	waited      time.Duration // the time spent waiting for other shards at the barrier
+	sweeping    bool          // the epoch has tombstones, corrections or waiting rows to write, even without input
 	awaitsWhole bool          // see dataflow.Execution.AwaitsWhole
 	afterEmpty  bool          // the epoch before it had nothing to commit
-	dueRounds   int           // see fetchWhenDue
+	dueRounds   int           // the extra fetch rounds that fetchWhenDue has requested
 }
 
 // Run runs one execution: epochs until the input ends, the run is stopped, or the first failure.
@@ -40,7 +42,7 @@ func (s *Shard) Run(ctx context.Context) error {
 	if err := s.finishSteps(ctx); err != nil {
 		return err
 	}
-	if s.temporaryFlush.begun { // and finishSteps has completed it
+	if s.temporaryFlush.begun { // finishSteps has completed the flush, so the run is over
 		s.Progress.Ended.Store(true)
 		return nil
 	}
@@ -61,7 +63,7 @@ func (s *Shard) Run(ctx context.Context) error {
 		if done, err := s.runEpoch(ctx, ex); done || err != nil {
 			return s.endExecution(ex, err)
 		}
-		if next, _ := s.NextLayout(ctx); next != nil { // after an error it tries again with the next epoch
+		if next, _ := s.NextLayout(ctx); next != nil { // after an error, the next epoch tries again
 			return s.endExecution(ex, ErrCut)
 		}
 		if !s.Distributed() && !s.Unfinished() && s.redriver.requested() {
@@ -131,7 +133,8 @@ func (s *Shard) endExecution(ex *dataflow.Execution, cause error) error {
 	return err
 }
 
-// checkForChanges returns an error if the execution must end because the log or the splits have changed.
+// checkForChanges returns an error if the execution must end: the changelog has lost records, a topic was recreated, or
+// a source has other splits. Only shard 0 checks the sinks' topics and the splits.
 func (s *Shard) checkForChanges(ctx context.Context, splits Splits) error {
 	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil || s.Index != 0 {
 		return err
@@ -176,7 +179,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 		return false, err
 	}
 	s.applyPause(ex)
-	alone := !s.peers.Active() // among others, a shard ends only at a cut
+	alone := !s.peers.Active() // a shard with peers ends only at a cut
 	stopping := alone && s.stopped(ctx)
 	ended := alone && ex.Ended()
 	s.Last.AllowDeltas(alone && !stopping && !s.Plan.Graph.Bounded() && !s.AtLeastOnce)
@@ -197,7 +200,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	ex.Pace(acks, time.Since(s.Commits.Began()))
 	s.released.advance(acks, ended || stopping || s.peers.Draining() || len(acks.Unfinished) > 0 || s.released.overdue())
 	complete := true
-	if !s.Plan.Graph.Bounded() { // no end-of-input flush will correct what an earlier one has written
+	if !s.Plan.Graph.Bounded() { // no flush will come to correct what an earlier run's flush has written
 		if complete, err = s.ledgers.expire(ex, stopping); err != nil {
 			return false, err
 		}
@@ -235,7 +238,8 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	return done, s.resumeTasks(e)
 }
 
-// resumeTasks lets the stores checkpoint and evict after an epoch, and announces it.
+// resumeTasks ends the pause after an epoch: it schedules checkpoints, writes the ledgers' checkpoint, and tells the
+// tasks to continue.
 func (s *Shard) resumeTasks(e *dataflow.Epoch) error {
 	s.State.ScheduleCheckpoint()
 	if s.ledgers.book != nil {
@@ -261,7 +265,8 @@ func (s *Shard) publishWatermark(acks *dataflow.Acks) {
 	}
 }
 
-// epochSucceeded shows an epoch that has committed, or had nothing to commit. Tasks must be paused.
+// epochSucceeded updates the statistics and the status after an epoch that has committed, or had nothing to commit.
+// Tasks must be paused.
 func (s *Shard) epochSucceeded(ex *dataflow.Execution, acks *dataflow.Acks) {
 	s.trackSplits(acks)
 	s.Progress.ShowResults()

@@ -9,15 +9,17 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// A commit costs the same for one row as for thousands. So an epoch whose input has caught up ends by who waits for it:
+// A commit costs the same for one row as for thousands. So the length of an epoch whose input has caught up depends on
+// who is waiting for its commit:
 //
 //	further input, a connector or another shard   after the shortest epoch
-//	a reader of its output                        likewise, within the budget of commits
+//	a reader of its output                        after the shortest epoch, but within the budget of commit_interval
 //	nobody                                        after Options.EpochWithoutOutput
 //
-// Any other epoch ends when it is full, or after epoch_max; see also pacedTo.
+// An epoch that has a backlog, or no rows at all, ends when it is full or after epoch_max; see also pacedTo.
 
-// epochEnds holds the times at which the open epoch can end.
+// epochEnds holds the times at which the open epoch can end. shortest, budgeted and withoutOutput are the three rows of
+// the table above, and longest follows from epoch_max.
 type epochEnds struct {
 	shortest, budgeted, longest, withoutOutput time.Time
 }
@@ -67,7 +69,7 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 	withoutOutput := min(s.EpochWithoutOutput, s.Plan.DiscoverEvery(), ex.UntilArrivalStep(), max(ex.UntilClockChange(), s.EpochMax))
 	now := time.Now()
 	saved := s.budget.Wait(now)
-	if _, ok := s.pacer.Holding(); ok && saved > 0 { // so that one round serves both the tick and the commit
+	if _, ok := s.pacer.Holding(); ok && saved > 0 { // commit at the next periodic fetch round, rather than add a round
 		saved = min(saved, wait.ToTick(s.budget.Interval))
 	}
 	budgeted := min(max(shortest, saved), longest)
@@ -79,7 +81,7 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 	}
 }
 
-// epochEnd returns when the open epoch ends if nothing else happens. Deliveries that keep up let it run its course,
+// epochEnd returns when the open epoch ends if nothing else happens. Deliveries that keep up do not shorten the epoch,
 // since many small epochs would slow down a pipeline that is behind.
 func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 	switch round := s.pacer.UnderWay(); {
@@ -108,7 +110,8 @@ func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 	return ends.withoutOutput
 }
 
-// inputOver reports whether the open epoch can get no further rows, and the next has work to do.
+// inputOver reports whether the open epoch can get no further rows while the next epoch has work to do, so that waiting
+// is pointless.
 func (s *Shard) inputOver(ex *dataflow.Execution) bool {
 	resting := s.pause.complete() && !s.peers.Draining()
 	return !ex.Throttled() && (ex.Ended() || s.Unfinished() || ex.Paused() && !resting)
@@ -118,7 +121,8 @@ func (s *Shard) epochFull(ex *dataflow.Execution, memory *commit.EpochMemory) bo
 	return s.txn.Full() || s.peers.Full() || ex.InputFull() || memory.Full(s.State.Memory()) && ex.HasRows()
 }
 
-// pacedTo returns epoch_max if the user has set it, and otherwise 0: large epochs work off a backlog sooner.
+// pacedTo returns the time to which the input of an epoch is limited: epoch_max if the user has set it. Otherwise it
+// returns 0 for no limit, since large epochs work off a backlog sooner.
 func (s *Shard) pacedTo() time.Duration {
 	if isSet := s.EpochWithoutOutput == s.EpochMax; isSet {
 		return s.EpochMax

@@ -9,8 +9,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
-// Under steady input the sources fetch in rounds; see package fetchpace. This file places those rounds so that
-// no result waits longer than it would for its commit anyway.
+// Under steady input the sources do not fetch continuously. Their fetches are held, and sent together in rounds; see
+// package fetchpace. This file times the rounds so that no result waits longer than it would for its commit anyway.
 
 const (
 	// dueMargin is added to the time at which a result is expected, since a round that comes too early is wasted.
@@ -27,8 +27,8 @@ func (s *Shard) roundInterval() time.Duration {
 	return max(min(cmp.Or(o.CommitInterval, o.EpochMin), s.EpochMax/2, connectors.Linger), time.Millisecond)
 }
 
-// withPacer lets a source's fetches be held, unless more than a commit waits for them: rows wait for the table
-// that they are joined with, and senders for room in an intake.
+// withPacer lets the pacer hold a source's fetches, unless something other than a commit waits for the source: bounded
+// input should end soon, rows wait for the table that they are joined with, and senders wait for room in an intake.
 func (s *Shard) withPacer(env connectors.Env, n *dsl.Node) connectors.Env {
 	if n.Source.Bounded || n.Source.Intake != nil || s.Plan.Tables[n] {
 		return env
@@ -36,7 +36,8 @@ func (s *Shard) withPacer(env connectors.Env, n *dsl.Node) connectors.Env {
 	return env.WithService(s.pacer)
 }
 
-// afterRound returns when an epoch ends that should have all input up to end.
+// afterRound returns when to end an epoch that should include all input that arrives until end. It requests a fetch
+// round by that time, and extends the epoch while a round is in progress.
 func (s *Shard) afterRound(end time.Time) time.Time {
 	if last, ok := s.pacer.Holding(); ok && last.Before(end) {
 		s.pacer.FetchBy(end)
@@ -47,7 +48,8 @@ func (s *Shard) afterRound(end time.Time) time.Time {
 	return end
 }
 
-// fetchWhenDue asks for a round at the time when a window should close, if event time goes on like the clock.
+// fetchWhenDue requests a fetch round for the moment at which a window should close, assuming that event time advances
+// as fast as the clock.
 func (s *Shard) fetchWhenDue(ex *dataflow.Execution, ends *epochEnds) {
 	last, ok := s.pacer.Holding()
 	if !ok || s.open.dueRounds >= maxDueRounds {

@@ -15,22 +15,23 @@ import (
 //  2. The end-of-input flush sends MaxTime through the graph and commits the output, but no operator state.
 //     Its rows are provisional: the next run resumes the open windows and emits them again.
 //
-// Only the sinks are then ahead of the state, and each has a ledger of the difference, which the
-// flush does commit (see package ledger).
+// Only the sinks are then ahead of the state. Each sink has a ledger that records the difference, and the flush does
+// commit the ledgers (see package ledger).
 //
-// A flush that fits one epoch is rolled back in memory. A larger one takes steps, between which its
-// changes must be evicted, so the operators' stores are forked after the first. If it fails, the fork
-// is deleted and it begins again, before any input is read; the ledgers skip what it had written.
+// The state changes of a flush that fits into one epoch are rolled back in memory. A larger flush takes several epochs
+// (steps), between which its changes must be evicted to disk, so the operators' stores are forked after the first step.
+// If the flush fails, the fork is deleted and the flush restarts before any input is read; the ledgers skip the rows
+// that it had written.
 //
-// Temporary state needs none of this; see finalFlush.
+// Temporary state needs none of this; see temporaryFlush.
 
 // endFlush is what the coordinator knows of the latest end-of-input flush.
 type endFlush struct {
-	number  uint64 // of its first epoch
+	number  uint64 // the number of the flush's first epoch
 	forked  bool   // the operators' state is on a fork
-	more    bool   // it has steps left after the open epoch
-	rowsOut int64  // how many rows the sinks had when that began
-	ended   uint64 // the last committed epoch when it was done
+	more    bool   // the flush has steps left after the open epoch
+	rowsOut int64  // how many rows the sinks had received when the open epoch began
+	ended   uint64 // the last committed epoch when the flush was complete
 }
 
 // endInput announces e, the last regular epoch, and runs the end-of-input flush.
@@ -46,7 +47,7 @@ func (s *Shard) endInput(ctx context.Context, ex *dataflow.Execution, e *dataflo
 	if err := s.Deliveries.awaitOutboxSpace(ctx, ex); err != nil {
 		return err
 	}
-	// A fork returns to this checkpoint. The end of the run would write it anyway.
+	// After a fork, the state is reloaded from this checkpoint. The end of the run would write it anyway.
 	if err := s.State.CheckpointAll(); err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 }
 
 // endFork returns the operators' state to what it was before the end-of-input flush. If their checkpoints do not hold
-// all of that, it must be restored.
+// all of that state, it disowns the shard, so that the state is restored from the changelog.
 func (s *Shard) endFork() error {
 	loaded, err := s.State.EndFork(s.endFlush.number)
 	s.endFlush.forked = false

@@ -10,18 +10,19 @@ import (
 
 // temporaryFlush is how far the end-of-input flush of temporary state has come.
 //
-// No run will resume that state, so the flush changes it for good, and continues from its last commit after an
-// abort. It has these parts, each of which ends with an epoch that leaves no steps:
+// No run will resume temporary state, so the flush changes it permanently, and after an abort continues from its last
+// commit. The flush has these parts, each of which ends with an epoch that leaves no steps:
 //
 //  1. MaxTime closes the windows.
-//  2. Each silent operator in turn emits its table, which may fill that of a later one.
+//  2. Each silent operator, which has withheld its results so far, in turn scans its state and emits its table.
 //
-// The ledgers then write the tables that they have held.
+// The rows of one scan may fill the table of a later silent operator. Finally the ledgers write the tables that they
+// have held back.
 type temporaryFlush struct {
 	commit.NopParticipant
-	silent  []*dsl.Node // those that wait for a scan
-	begun   bool        // one of its epochs has committed
-	parts   int         // that have ended
+	silent  []*dsl.Node // the silent operators to scan, in order
+	begun   bool        // an epoch of the flush has committed
+	parts   int         // how many parts have ended
 	scanned dataflow.ScanProgress
 }
 
@@ -33,7 +34,7 @@ func (f *temporaryFlush) scan() dataflow.Scan {
 	return dataflow.Scan{Node: f.silent[f.parts-1], From: f.scanned}
 }
 
-// scansFollow reports whether the present part is not the last.
+// scansFollow reports whether the scan of another operator follows the current part.
 func (f *temporaryFlush) scansFollow() bool { return f.parts < len(f.silent) }
 
 // Committed implements commit.Participant.

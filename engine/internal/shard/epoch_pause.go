@@ -5,17 +5,17 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
-// A shard that is paused keeps its assignment, its state and its leadership, and goes on with epochs in which
-// no split reads. So reads by key, lag, intakes and deliveries work as ever. It has paused once the results of
-// all that was read are committed, which can take steps, and among other shards an epoch for each exchange.
+// A paused shard keeps its assignment, its state and its leadership, and continues to run epochs in which no split
+// reads. So reads by key, lag, intakes and deliveries keep working. The pause is complete once the results of all rows
+// that were read are committed. That can take several steps, and in a distributed layout an epoch for each exchange.
 
-// pausing is how far an execution has come with a pause.
+// pausing is an execution's progress towards a complete pause.
 type pausing struct {
-	on   bool // its splits are suspended
+	on   bool // the execution's splits are suspended
 	left int  // how many epochs without steps must still pass
 }
 
-// underWay reports whether results are under way, so that epochs should end at once.
+// underWay reports whether a pause still waits for results to be committed, so that epochs should end at once.
 func (p pausing) underWay() bool { return p.on && p.left > 0 }
 
 // complete reports whether the execution has paused.
@@ -29,7 +29,8 @@ func (s *Shard) Paused() (bool, <-chan struct{}) {
 	return s.paused()
 }
 
-// applyPause suspends the splits, or lets them read again. Call it before a barrier, which ends the reads in progress.
+// applyPause suspends the splits if the pipeline has been paused, and resumes them if it has been resumed. Call it
+// before a barrier, which ends the reads in progress.
 func (s *Shard) applyPause(ex *dataflow.Execution) {
 	if wanted, _ := s.Paused(); wanted != s.pause.on {
 		s.pause = pausing{on: wanted, left: s.epochsToPause()}
@@ -40,6 +41,7 @@ func (s *Shard) applyPause(ex *dataflow.Execution) {
 	}
 }
 
+// epochsToPause returns how many epochs without steps it takes to commit the results of all rows that were read.
 func (s *Shard) epochsToPause() int {
 	if !s.peers.Active() {
 		return 1

@@ -9,11 +9,13 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
-// finishSteps takes the steps that the last committed epoch has left, of operators or of an end-of-input flush, in an
-// execution that reads nothing. It returns ErrStopped if the run ends before they are done.
+// Results that are too many for one transaction are emitted over several epochs, called steps.
+
+// finishSteps runs the steps that the last committed epoch has left, whether of operators or of an end-of-input flush.
+// It uses an execution that reads no input. It returns ErrStopped if the run ends before the steps are done.
 func (s *Shard) finishSteps(ctx context.Context) error {
 	flushing := s.Last.EndFlush || s.temporaryFlush.begun
-	if s.Distributed() || !s.Unfinished() && !flushing { // a shard among others takes its steps in ordinary epochs
+	if s.Distributed() || !s.Unfinished() && !flushing { // a shard with peers runs its steps in ordinary epochs
 		return nil
 	}
 	s.Logger.Info("emitting the rest of the results that were due, before any input is read")

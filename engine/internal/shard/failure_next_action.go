@@ -15,15 +15,17 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// This file decides what follows a failure, with pure functions. failure_recovery.go carries out the decision.
+
 // situation is what the action after a failure depends on, besides the error.
 type situation struct {
 	takingOver bool // a take-over has failed, not an execution
 	stopping   bool // the run was asked to end
 	committed  bool // an epoch has committed since the pipeline was opened
 
-	// After an execution:
+	// The other fields are set only after the failure of an execution.
 	privateLog    bool // the shard has its log to itself, as in a backfill or a trial
-	distributed   bool // it has peers, so its last epoch is that of a cut
+	distributed   bool // the shard has peers, so it can stop only at a cut
 	leaseEnded    bool // the group has taken the pipeline from this worker
 	owned         bool // the epoch's outcome is known, and no other worker has committed
 	layoutBroken  bool // the layout's shards cannot continue; see committed.BrokenLayout
@@ -50,11 +52,11 @@ const (
 const (
 	retry           action = "retry"
 	backOff         action = "wait, then retry"
-	awaitRights     action = "report the missing ACLs, wait, then retry" // one may have been removed by mistake
+	awaitRights     action = "report the missing ACLs, wait, then retry" // an ACL may have been removed by mistake
 	readNewSplits   action = "retry with the new splits"
 	repeatInParts   action = "retry with fewer rows in each epoch"
 	rejoin          action = "take over again"
-	yield           action = "warn, and take over again" // a successor may be the cause; if not, it fails likewise
+	yield           action = "warn, and take over again" // a successor may be the cause; if not, the failure recurs
 	reviewInput     action = "take over again, to explain or skip a gap"
 	shrinkEpoch     action = "wait, then take over again with smaller epochs"
 	restoreState    action = "take over again, and restore damaged state from the changelog"
@@ -76,7 +78,7 @@ func nextAction(err error, s situation) action {
 	case is[*connectors.BrokenError](err) && !s.privateLog && s.owned:
 		return reportBroken
 	case is[*connectors.BrokenError](err) && !s.privateLog && !s.stopping:
-		return yield // a successor moves slots and markers too
+		return yield // the cause may be a successor, which also moves replication slots and markers
 	case s.stopping && (regrouped || newInput) && s.owned && !s.privateLog && !s.distributed:
 		return retry // no other worker has taken over, and none may come to deliver the rows that wait
 	case s.stopping && (regrouped || newInput || needsReview || is[*dataflow.Outage](err) || is[*dataflow.Overrun](err)):
@@ -104,7 +106,7 @@ func nextAction(err error, s situation) action {
 	case is[*client.OffsetOutOfRangeError](err):
 		return afterOutOfRange(err, s)
 	case errors.Is(err, client.ErrTopicRecreated) && !s.privateLog && !s.wasOutOfRange:
-		return reviewInput // it may have been restored
+		return reviewInput // the topic may have been restored from a backup
 	case errors.Is(err, shuffle.ErrRecord) && !s.wasOutOfRange:
 		return reviewInput // a successor may have moved on
 	case is[*client.RefusedRecords](err):
@@ -114,7 +116,7 @@ func nextAction(err error, s situation) action {
 	case is[*dataflow.NodeFailure](err):
 		return findFailingRow
 	case regrouped && s.privateLog:
-		return rejoin // which only the pipeline around a backfill can
+		return rejoin // a backfill cannot rejoin, but the shard that has started it can
 	case regrouped:
 		return retry
 	case errors.Is(err, client.ErrNotAuthorized):
@@ -164,18 +166,20 @@ func afterOutOfRange(err error, s situation) action {
 	case s.privateLog:
 		return giveUp
 	case !s.wasOutOfRange:
-		return reviewInput // or find that a successor has moved on
+		return reviewInput // the take-over may also find that a successor has moved on
 	case lost.Offset < lost.LogStart:
 		return giveUp
 	}
 	return reportLostInput
 }
 
+// is reports whether err wraps an error of type E.
 func is[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
 }
 
+// as returns the error of type E that err wraps, or the zero value.
 func as[E error](err error) E {
 	e, _ := errors.AsType[E](err)
 	return e

@@ -57,7 +57,8 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	}), err, written)
 }
 
-// performAction takes an action after err. written is how many of the epoch's bytes the log has acknowledged.
+// performAction carries out the action that nextAction has chosen for err. It returns nil if the caller should try
+// again. written is how many of the epoch's bytes the log has acknowledged.
 func (s *Shard) performAction(ctx context.Context, next action, err error, written int64) error {
 	joined := s.lease != nil && s.txn.Log != nil
 	name := s.Plan.Graph.Name
@@ -110,7 +111,7 @@ func (s *Shard) performAction(ctx context.Context, next action, err error, writt
 		s.outOfRange = s.Last.Number.Load() + 1
 		s.disown()
 	case shrinkEpoch:
-		if s.open.waited < s.txn.Timeout()/2 { // or another shard is to blame
+		if s.open.waited < s.txn.Timeout()/2 { // after a long wait for peers, the timeout is not due to this epoch's size
 			s.txn.Shrink(written)
 		}
 		if !s.Plan.Temporary || !s.owned || s.openWriter(ctx) != nil { // a take-over could not restore temporary state
@@ -131,7 +132,7 @@ func (s *Shard) performAction(ctx context.Context, next action, err error, writt
 	case findRefusedRows:
 		refused := as[*client.RefusedRecords](err)
 		if !s.txn.Rejected.Add(refused) {
-			return err // their writer is not a sink, or ignores the rejection
+			return err // no sink wrote the records, or the sink ignores the rejection
 		}
 		s.Logger.Info("the log refused records; the epoch runs again to find their rows", "partition", refused.Partition.String(), "records", len(refused.Records), "error", refused.Cause)
 	case findFailingRow:
@@ -188,8 +189,9 @@ func (s *Shard) backOff(ctx context.Context, cause error) error {
 	}
 }
 
-// rewriteChangelog writes all state to the changelog again, in epochs of its own. They change no value, and
-// only the last accepts the loss. So after a crash the next run finds it again, and the checkpoint covers it.
+// rewriteChangelog writes all state to the changelog again, after the changelog has lost records. It uses separate
+// epochs, which change no value. Only the last of them records the loss as repaired. So after a crash the next run
+// detects the loss again, and the checkpoint that was written first still has the state.
 func (s *Shard) rewriteChangelog(ctx context.Context, loss *committed.ChangelogLoss) error {
 	s.Logger.Warn(loss.Error()+"; writing this worker's state to it again", "topic", s.Plan.ChangelogTopic())
 	if err := s.State.CheckpointAll(); err != nil {
@@ -202,5 +204,5 @@ func (s *Shard) rewriteChangelog(ctx context.Context, loss *committed.ChangelogL
 	if err := s.Commits.CommitState(ctx); err != nil {
 		return err
 	}
-	return s.State.CheckpointAll() // older ones no longer count
+	return s.State.CheckpointAll() // the renewed changelog does not continue older checkpoints
 }

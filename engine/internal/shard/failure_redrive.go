@@ -18,11 +18,14 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// errRedriveAsked ends an execution, so that the next finds the dead letters that wait.
+// A redrive (`millrace pipeline replay-errors`) reprocesses dead letters in the running pipeline. The command writes
+// requests to the redrive topic, and an execution feeds their records to its splits as entries.
+
+// errRedriveAsked ends an execution, so that the next execution reads the waiting requests.
 var errRedriveAsked = errors.New("dead letters wait to be reprocessed")
 
-// redriver is what an execution knows of the dead letters to redrive. It reads them once, before it is built, and
-// each epoch commits the outcomes of those that have entered.
+// redriver holds the dead letters that an execution must reprocess. The requests are read once, before the execution is
+// built. Each epoch commits the outcomes of the entries that it has processed.
 type redriver struct {
 	commit.NopParticipant
 	*Options
@@ -30,7 +33,7 @@ type redriver struct {
 	last *committed.Epoch
 
 	latest  func() int64 // Orders.Redrives, or nil
-	asked   int64        // latest before it has read them
+	asked   int64        // the result of latest just before the requests were read
 	index   *dataflow.RedriveIndex
 	rows    map[*dsl.Node][]*redrive.Entry // by sink; see redriveRows
 	left    int                            // entries of this shard without an outcome
@@ -42,8 +45,9 @@ func (r *redriver) requested() bool {
 	return r.latest != nil && r.latest() != r.asked
 }
 
-// addEntries gives the shard's splits the records that wait to enter them. listed has those of all shards.
-// It reports whether a split needs a cut for that, since it may read nothing more in this layout.
+// addEntries adds each waiting dead letter to the split in own that reprocesses it. listed has the splits of all
+// shards. addEntries reports whether a cut is needed, because a bounded split may read nothing more in the current
+// layout.
 func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.Node][]dataflow.Split) (needsCut bool, err error) {
 	requests, err := r.waitingRequests(ctx)
 	if err != nil || len(requests) == 0 {
@@ -52,7 +56,7 @@ func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.N
 	entries := r.last.Router().Entries(requests)
 	for _, e := range entries {
 		if e.Sink != nil {
-			if r.Index == 0 { // which has the outboxes
+			if r.Index == 0 { // only shard 0 has outboxes
 				r.rows[e.Sink] = append(r.rows[e.Sink], e)
 				r.left++
 			}
@@ -78,10 +82,11 @@ func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.N
 	return needsCut, nil
 }
 
-// splitFor returns the split whose task takes an entry: its own, unless that is gone.
+// splitFor returns the split whose task reprocesses an entry: the split that the record came from, or the source's
+// first split if that is gone.
 func (r *redriver) splitFor(e *redrive.Entry, listed Splits) (source *dsl.Node, split string) {
 	if source = e.Source; source == nil {
-		source = r.Plan.Sources[0].Head // only to commit the refusal
+		source = r.Plan.Sources[0].Head // the entry has no source; any task can commit that outcome
 	}
 	splits := listed[source]
 	if len(splits) == 0 || slices.ContainsFunc(splits, func(at connectors.Split) bool { return at.ID == e.Record.Split }) {
@@ -117,7 +122,7 @@ func (r *redriver) waitingRequests(ctx context.Context) ([]*redrive.Request, err
 	return book.Waiting(), err
 }
 
-// Record writes the outcomes of the records that have entered in an epoch.
+// Record writes the outcomes of the dead letters that the epoch has reprocessed.
 func (r *redriver) Record(_ context.Context, epoch *commit.Epoch) error {
 	for _, e := range epoch.Acks.Entered {
 		if err := deadletter.WriteOutcome(r.txn.Log, r.Plan.RedriveTopic(), e, epoch.Outcome.Epoch); err != nil {
@@ -127,7 +132,7 @@ func (r *redriver) Record(_ context.Context, epoch *commit.Epoch) error {
 	return nil
 }
 
-// Committed counts the records of an epoch that has committed.
+// Committed counts the outcomes of a committed epoch, and logs the totals once no entry is left.
 func (r *redriver) Committed(_ context.Context, epoch *commit.Epoch) error {
 	entered := epoch.Acks.Entered
 	for _, e := range entered {
@@ -139,13 +144,13 @@ func (r *redriver) Committed(_ context.Context, epoch *commit.Epoch) error {
 	}
 	r.Logger.Info("dead letters have been reprocessed", "replayed", r.results[redrive.Replayed], "late", r.results[redrive.Late],
 		"failed_again", r.results[redrive.Failed], "not_replayable", r.results[redrive.Refused])
-	if !r.last.Layout.Distributed() { // or their rows are still on the way
+	if !r.last.Layout.Distributed() { // in a distributed layout, the rows may still be between shards
 		r.index.Clear()
 	}
 	return nil
 }
 
-// loadStamp prepares what the shard adds to dead letters.
+// loadStamp prepares the stamp: a header that the shard adds to each dead letter.
 func (s *Shard) loadStamp(ctx context.Context) (err error) {
 	if s.Plan.HasDeadLetters() {
 		s.stamp, err = deadletter.NewStamp(ctx, s.Client, s.Plan, s.Version)
@@ -163,7 +168,7 @@ func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writ
 	return deadLetterWriter{w, w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
 }
 
-// deadLetterWriter adds a stamp to each record.
+// deadLetterWriter adds the stamp header to each record of a sink of dead letters.
 type deadLetterWriter struct {
 	dataflow.Writer
 	task  *commit.TaskWriter // not embedded, or its AppendAll would bypass the stamp

@@ -15,8 +15,8 @@ import (
 // redriveBatchRows is how many rejected rows are decoded at once.
 const redriveBatchRows = 1024
 
-// redriveRows appends the rejected rows that wait to their sinks' outboxes, after a barrier. Their outcomes commit
-// with that epoch.
+// redriveRows reprocesses the dead letters of rows that a remote sink has rejected: it appends the rows to that sink's
+// outbox again. It runs after a barrier, and the outcomes commit with that epoch.
 func (s *Shard) redriveRows(ctx context.Context, acks *dataflow.Acks) error {
 	if len(s.redriver.rows) == 0 || s.pause.on {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/text/shell"
 )
 
-// Remedy returns what the user can do about a verdict on a source or sink. Its flags also cover the other
-// stale sources that share the verdict.
+// Remedy returns the advice that follows a verdict on a node in an error or a warning; see connectors.Verdict. stale
+// has the verdicts on other nodes. The flags in the advice also cover the sources among them that share this verdict.
 func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) string {
 	tables, gap := sourcesWithVerdict(p, n, v, stale)
 	var text string
@@ -53,7 +53,8 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 	return text
 }
 
-// sourcesWithVerdict returns the tables among the sources with the verdict on n, and whether any of those sources needs --accept-gap.
+// sourcesWithVerdict looks at n and at the sources that share its verdict. It returns the sources whose tables can be
+// read again, and reports whether any other source needs --accept-gap.
 func sourcesWithVerdict(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) (tables []*dsl.Node, gap bool) {
 	for _, o := range p.Graph.Nodes {
 		if o.Kind != dsl.Source || o != n && (v.Shared == "" || stale[o].Shared != v.Shared) {
@@ -67,7 +68,8 @@ func sourcesWithVerdict(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale m
 	return tables, gap
 }
 
-// rebuildFlags returns the flags that rebuild some sources by the name of one, and what the user accepts with them.
+// rebuildFlags returns the flags that rebuild the given tables, of which --rebuild-state names only one. caveat
+// describes the drawback if the flags include --drop-state.
 func rebuildFlags(p *plan.Plan, named *dsl.Node, tables []*dsl.Node) (flags, caveat string) {
 	flags = "--rebuild-state " + named.Name
 	rebuilt := rebuiltWith(p, tables)

@@ -14,8 +14,13 @@ import (
 	"github.com/millrace/millrace/engine/internal/outbox"
 )
 
-// CommitVerdicts commits verdicts outside any epoch. That also proves that no other worker has taken over. A
-// reversible verdict only repeats the recorded one. After an error the shard must take over again.
+// A verdict is a connector's finding that the system behind it has changed, for example that a replication slot is
+// gone; see connectors.Verdict. A broken verdict stops the pipeline, and a doubt only causes a warning. Both are
+// committed, so that repairing the cause cannot hide the loss.
+
+// CommitVerdicts commits verdicts in a transaction outside any epoch, which also proves that no other worker has taken
+// over. For a reversible verdict it only rewrites the verdict that is already recorded. After an error the shard must
+// take over again.
 func (s *Shard) CommitVerdicts(ctx context.Context, verdicts map[*dsl.Node]connectors.Verdict) error {
 	if len(verdicts) == 0 {
 		return nil
@@ -65,13 +70,15 @@ func (s *Shard) stopBroken(ctx context.Context, cause error) error {
 	return cmp.Or(errors.Join(errs...), cause)
 }
 
-// inexact implements dataflow.Env.Inexact. Without transactions, a crash can leave any state out of step. And after the
-// verdict on an operator, shards must still reach the cut at which it is rebuilt.
+// inexact implements dataflow.Env.Inexact: it reports whether a node must tolerate inconsistent state. Without
+// transactions, a crash can leave any state inconsistent. And after a broken verdict on an operator, the shards must
+// still reach the cut at which the operator is rebuilt.
 func (s *Shard) inexact(n *dsl.Node) bool {
 	return s.AtLeastOnce || s.Last.OutsideVerdict(n).Broken
 }
 
-// brokenIn returns the verdict on a node among joined errors, or nil. A sink may have the name of a source.
+// brokenIn returns the BrokenError of a node among joined errors, or nil. It does not match sinks by name, since a sink
+// may have the name of a source.
 func brokenIn(err error, n *dsl.Node) *connectors.BrokenError {
 	switch e := err.(type) {
 	case *outbox.SinkError:
@@ -94,7 +101,8 @@ func brokenIn(err error, n *dsl.Node) *connectors.BrokenError {
 	return nil
 }
 
-// doubts commits the doubts of running connectors.
+// doubts collects the doubts that running connectors report from their goroutines, and commits them with the next
+// epoch.
 type doubts struct {
 	commit.NopParticipant
 	*Options
@@ -105,7 +113,8 @@ type doubts struct {
 	dismissed map[*dsl.Node]string
 }
 
-// DismissDoubts ignores the next report of each reason. A source that starts finds again what its verification has found.
+// DismissDoubts makes the shard ignore the next report of the given reason from each node. The user has accepted these
+// doubts, but a source that starts finds again what the take-over's verification has found.
 func (s *Shard) DismissDoubts(reasons map[*dsl.Node]string) {
 	s.doubts.mu.Lock()
 	defer s.doubts.mu.Unlock()

@@ -22,14 +22,18 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// refusalLasts is how long a pipeline stays in one shard before it tries again what the log has refused.
+// A layout assigns input partitions and state partitions to shards. This file makes new layouts, and checks that a
+// shard can run the layout that it finds.
+
+// refusalLasts is how long a pipeline stays in one shard after the log has refused the topics or transactional IDs of
+// several shards.
 const refusalLasts = 30 * time.Second
 
-// oneLine joins the commands of an error, since a log would show its line breaks escaped.
+// oneLine puts the ACL commands in an error on one line, since the logger would escape the line breaks.
 var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
 
-// NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
-// must have the whole pipeline, with nothing left to do about a changed one. It fails only if a retry may succeed.
+// NextLayout returns a layout of several shards if the group wants it and it is possible now, or else nil. The shard
+// must be running the whole pipeline, and must have finished any rebuild. NextLayout fails only if a retry may succeed.
 func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 	if s.group == nil || s.AtLeastOnce || s.Distributed() || s.Unfinished() || s.Last.EndFlush || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
 		return nil, nil
@@ -75,7 +79,8 @@ func (s *Shard) prepareDistributed(ctx context.Context, next *layout.Layout) err
 	return s.Rights.explain(ctx, needs, err)
 }
 
-// initShardIDs initializes the transactional IDs from one shard on, which fences any worker that uses them.
+// initShardIDs initializes the transactional IDs of the shards in [from, shards), which fences any worker that uses
+// them.
 func (s *Shard) initShardIDs(ctx context.Context, from, shards int) error {
 	errs := make([]error, shards)
 	var tries sync.WaitGroup
@@ -91,8 +96,8 @@ func (s *Shard) initShardIDs(ctx context.Context, from, shards int) error {
 
 // CommitLayout divides the splits among the shards of a layout, and commits it. The shard must take over again.
 //
-// The epoch records where every split begins, so that a new one starts at the least watermark of all
-// shards, and no shard has to know of another's splits.
+// The commit records where every split begins. So a new split starts at the least watermark of all shards, and no shard
+// has to know another shard's splits.
 func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	listed, err := s.Discover(ctx)
 	if err != nil {
@@ -107,7 +112,7 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	for _, f := range s.Plan.Sources {
 		for _, at := range splits[f.Head] {
 			if at.Finished != 0 {
-				continue // it has its record, and there can be thousands
+				continue // a finished split is already recorded, and there can be thousands
 			}
 			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark, Hold: at.Hold})
 			topic := s.Plan.SourceTopic(f.Head)
@@ -133,7 +138,8 @@ func (s *Shard) RecordSingleShard() {
 	}
 }
 
-// ownSplits returns the splits that the layout gives to this shard. A split that it gives to none needs a cut.
+// ownSplits returns the splits that the layout assigns to this shard. If the layout assigns a split to no shard,
+// ownSplits requests a cut and stops the reading until then.
 func (s *Shard) ownSplits(listed Splits) Splits {
 	if !s.Distributed() {
 		return listed
@@ -142,7 +148,7 @@ func (s *Shard) ownSplits(listed Splits) Splits {
 	for n, splits := range listed {
 		own[n] = slices.DeleteFunc(slices.Clone(splits), func(split connectors.Split) bool {
 			reader := s.readerOf(n, split)
-			if reader < 0 { // the watermarks must wait for it
+			if reader < 0 { // a new split: no watermark may advance without it
 				s.cuts.needed, s.cuts.readsNothing = true, true
 			}
 			return reader != s.Index
@@ -151,7 +157,7 @@ func (s *Shard) ownSplits(listed Splits) Splits {
 	return own
 }
 
-// readerOf returns the shard that reads a split, or -1 if that is new.
+// readerOf returns the shard that reads a split, or -1 if the split is newer than the layout.
 func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
 	switch {
 	case !plan.InShardZero(source):
@@ -188,7 +194,8 @@ func (s *Shard) CheckLayout(found *committed.RecoveryScan) error {
 	if len(found.Resume.Gaps) > 0 { // see committed.Epoch.LoseUnread
 		s.cuts.needed = true
 	}
-	// Tables may have a backlog now. Lookups wait for theirs only at the start of a layout, where all shards do.
+	// Tables may have a backlog now. A lookup waits for its table to load only at the start of a layout, where all
+	// shards wait together.
 	if found.Recorded.Epoch.Lockstep != nil && slices.ContainsFunc(s.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.Lookup }) {
 		s.cuts.needed = true
 	}

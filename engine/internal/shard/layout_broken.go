@@ -12,15 +12,19 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// AfterBrokenLayout does the shard's part in ending a layout by force; see committed.BrokenLayout. It fails if that loses
-// rows, unless the policy accepts that. It returns the latest layout that it knows, and the shard must take over again.
+// A layout is broken if its shards cannot reach a cut, for example because the exchange topic has lost records. It is
+// then ended by force in two take-overs: the first marks it as broken, and the second gathers the shards.
+
+// AfterBrokenLayout does the shard's part in ending a layout by force; see committed.BrokenLayout. It fails if rows
+// would be lost, unless the policy accepts the loss. It returns the latest layout that the shard knows. The shard must
+// then take over again.
 func (s *Shard) AfterBrokenLayout(ctx context.Context, b *committed.BrokenLayout, policy committed.ResumePolicy) (*layout.Layout, error) {
 	if err := s.checkTransactional(); err != nil {
 		return b.Layout, err
 	}
 	if b.Layout.Broken == "" {
 		err := s.markBroken(ctx, b, policy)
-		if errors.Is(err, client.ErrFenced) { // by another shard that does the same
+		if errors.Is(err, client.ErrFenced) { // another shard is marking the layout too
 			err = nil
 		}
 		return b.Layout, err
@@ -48,7 +52,8 @@ func (s *Shard) AfterBrokenLayout(ctx context.Context, b *committed.BrokenLayout
 	return cut, nil
 }
 
-// markBroken cannot be undone, so a run that would refuse the loss does not do it.
+// markBroken commits a record that marks the layout as broken. That cannot be undone, so markBroken first previews the
+// recovery, and fails if the policy would refuse its loss.
 func (s *Shard) markBroken(ctx context.Context, b *committed.BrokenLayout, policy committed.ResumePolicy) error {
 	if _, err := s.planLossyRecovery(ctx, s.Log.Preview(), b, policy); err != nil {
 		return err
@@ -62,6 +67,7 @@ func (s *Shard) markBroken(ctx context.Context, b *committed.BrokenLayout, polic
 	return s.txn.Log.Commit(ctx, s.groupMeta(), nil)
 }
 
+// planLossyRecovery works out what ending the layout by force would lose. It fails if the policy refuses that loss.
 func (s *Shard) planLossyRecovery(ctx context.Context, log *committed.Log, b *committed.BrokenLayout, policy committed.ResumePolicy) (*committed.LossyRecovery, error) {
 	recovery, err := log.LossyRecovery(ctx, b)
 	if err != nil {
@@ -70,16 +76,16 @@ func (s *Shard) planLossyRecovery(ctx context.Context, log *committed.Log, b *co
 	return recovery, recovery.Refusal(policy)
 }
 
-// layoutCheckEvery is how often a shard that waits for the others looks whether they will never come.
+// layoutCheckEvery is how often a shard that waits for the other shards checks whether its layout has been superseded.
 const layoutCheckEvery = time.Second
 
-// layoutSuperseded reports whether the shard's layout is known to be broken or over.
+// layoutSuperseded reports whether the worker has seen that the shard's layout is broken or has ended.
 func (s *Shard) layoutSuperseded() bool {
 	return layout.Newer(s.Last.Layout, s.group.Layout()) != s.Last.Layout
 }
 
-// layoutBroken reports whether a failed epoch cannot be repeated in its layout. If that is unknown, the shard
-// must take over again too.
+// layoutBroken reports whether a failed epoch cannot be repeated in its layout. It disowns the shard in that case, and
+// also if the log does not answer, so that a take-over follows.
 func (s *Shard) layoutBroken(ctx context.Context) bool {
 	if !s.Distributed() || s.stopped(ctx) {
 		return false

@@ -10,11 +10,11 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// A layout changes only at a cut, where the log holds what one process could have committed. So a rescale, a
-// new partition and a new version all begin with a take-over like any other:
+// A layout changes only at a cut: a point at which no row is between shards, so that the log holds what one process
+// could have committed. A rescale, a new partition and a new version then all begin with an ordinary take-over:
 //
 //  1. The shards drain, and stop at the same epoch. A shard that runs alone is at a cut after any epoch.
-//  2. Shard 0 gathers their records in the splits topic. A pipeline that is stopped rests here.
+//  2. Shard 0 gathers their records in the splits topic. A pipeline that is stopped stays here.
 //  3. Shard 0 takes over alone, does what a changed pipeline needs, and commits the next layout.
 
 // ErrCut ends an execution at a cut. The caller must call AfterCut.
@@ -39,17 +39,17 @@ type cutState struct {
 	needed        bool      // the layout lacks a split, a loss must be recorded, or lookups must load their tables again
 	suspended     bool      // see Shard.Suspend
 	parked        bool      // the state has been parked, and not loaded since
-	delivering    time.Time // since when deliveries have delayed it
+	delivering    time.Time // when deliveries began to delay the cut
 	refused       time.Time // when the log last refused what a layout of several shards needs
-	refusal       string    // as it was reported
-	allowedShards int       // the shards whose transactional IDs are known to be allowed
+	refusal       string    // the text of that refusal, so that it is logged only once
+	allowedShards int       // how many shards have transactional IDs that the ACLs are known to allow
 
-	readsNothing bool // before the cut; see Shard.DrainAfter and Shard.share
+	readsNothing bool // the shard reads no source until the cut; see Shard.DrainAfter and Shard.ownSplits
 }
 
 func (s *Shard) leaving() bool { return wait.Ready(s.group.Leaving()) }
 
-// cutDue reports whether a shard among others should begin to drain.
+// cutDue reports whether a shard of a distributed layout should begin to drain.
 func (s *Shard) cutDue() bool {
 	of := s.Last.Layout
 	shards, version := s.group.Wanted()
@@ -59,8 +59,8 @@ func (s *Shard) cutDue() bool {
 // handOverGrace is how long a cut waits for deliveries that another worker of this version can make too.
 const handOverGrace = 500 * time.Millisecond
 
-// deliversFirst reports whether the cut must wait for deliveries: the next version may be unable to make
-// them, and after a stop there may be nobody to.
+// deliversFirst reports whether the cut must wait for deliveries to remote sinks. The next version may be unable to
+// deliver the waiting rows, and after a stop no worker may be left to deliver them.
 func (s *Shard) deliversFirst() bool {
 	_, version := s.group.Wanted()
 	grace := s.Deliveries.Grace
@@ -78,8 +78,8 @@ func (s *Shard) deliversFirst() bool {
 	return s.open.awaitsWhole || (s.Outboxes.Waiting() || s.Outboxes.Written()) && time.Since(s.cuts.delivering) < grace
 }
 
-// AfterCut discards the epoch that was open at a cut, and in shard 0 gathers the shards. It returns the
-// latest layout that it knows. The shard must take over again, which also makes up for any failure of the log.
+// AfterCut discards the epoch that was open at a cut, and in shard 0 gathers the shards' records. It returns the latest
+// layout that the shard knows. The shard must then take over again, which also recovers from any failed request here.
 func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 	ended := s.Last.Layout
 	s.disown()

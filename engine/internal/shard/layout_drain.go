@@ -14,11 +14,13 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// A new version begins at a cut. After a failure, the first of these ways that applies leads to one:
+// A new version of a distributed pipeline can begin only at a cut. After a failure, the first of these cases that
+// applies leads to a cut:
 //
 //  1. A row has failed ahead of the exchange. The old version drains without reading it, and only then exits.
-//  2. The new version can use the state as it is. It drains, and refits the rows if their columns differ; see plan.Refit.
-//  3. It ends the layout by force, if a rebuild makes up for all rows between the shards; see committed.Abandoned.
+//  2. The new version can use the state as it is. It drains, and converts the rows between the shards
+//     if their columns differ; see plan.Refit.
+//  3. The new version ends the layout by force, if a rebuild makes up for all rows between the shards; see committed.Abandoned.
 
 // DrainAfter reports whether the shards can reach a cut despite a failure that ends the run. The shard then reads no
 // source before that cut.
@@ -68,19 +70,20 @@ func (s *Shard) FenceOthers(ctx context.Context) error {
 	return s.initShardIDs(ctx, 1, of.Shards)
 }
 
-// UndrainableError returns the refusal of a version that has no exact way to a cut.
+// UndrainableError returns the error of a version that cannot bring the layout to a cut without losing rows.
 func (s *Shard) UndrainableError() error {
 	name := s.Plan.Graph.Name
 	return fmt.Errorf("pipeline %s was not stopped cleanly while it was distributed, and this version cannot take the rows that are between its shards: %s", name, Detour(name))
 }
 
-// Detour returns how the previous version gets a pipeline to a cut.
+// Detour returns the instructions for bringing a pipeline to a cut with its previous version.
 func Detour(pipeline string) string {
 	return fmt.Sprintf("run `millrace pipeline pause %s`, run the previous file and program until the status is paused, stop them, and resume with this version; "+
 		"if one of those rows fails, give that run a sink `from: errors`", pipeline)
 }
 
-// startPeers continues the exchange. It returns nil if the layout has only one shard.
+// startPeers resumes the exchange with the other shards for a new execution. It returns nil if the layout has only one
+// shard.
 func (s *Shard) startPeers() *dataflow.Peers {
 	peers := s.peers.Start(s.cuts.needed)
 	if peers == nil {

@@ -10,11 +10,15 @@ import (
 	"github.com/millrace/millrace/engine/internal/shuffle"
 )
 
+// The shards of a distributed layout commit in lockstep: a shard ends its epoch only after all its peers have committed
+// the previous epoch. Package lockstep has the protocol, and this file connects it to the coordinator.
+
 // Distributed reports whether the last epoch is of a layout whose shards commit in lockstep.
 func (s *Shard) Distributed() bool { return s.Last.Layout.Distributed() }
 
-// barrier ends the open epoch in all tasks. Among other shards it first waits for their last epoch. It then returns
-// ErrCut if that was quiet in all of them, and no acks if the shard rests and leaves the epoch open.
+// barrier ends the open epoch in all tasks. In a distributed layout it first waits until the peers have committed the
+// previous epoch. It returns ErrCut if all shards had drained in that epoch (exchange.Quiet). It returns nil acks if
+// the shard is idle and leaves the epoch open.
 func (s *Shard) barrier(ctx context.Context, ex *dataflow.Execution, e *dataflow.Epoch) (*dataflow.Acks, error) {
 	if !s.peers.Active() {
 		return ex.Barrier(e)
@@ -47,7 +51,7 @@ func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 	if s.stopped(ctx) {
 		return ErrStopped
 	}
-	if s.peers.Heard != nil { // it has rested
+	if s.peers.Heard != nil { // the peers were heard in an earlier attempt, which left the idle epoch open
 		if s.layoutSuperseded() {
 			return ErrCut
 		}
@@ -78,7 +82,8 @@ func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 	}
 }
 
-// skipIdleCommit reports whether the open epoch, whose barrier has begun, stays open. Its splits then continue.
+// skipIdleCommit leaves the epoch open, although its barrier has begun, if the shard has nothing to commit. It reports
+// whether it has done so. The splits then continue to read.
 func (s *Shard) skipIdleCommit(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
 	if !s.peers.MayRest(s.condition(), time.Since(s.lastCommit.at)) || ex.UntilClockChange() == 0 || ex.SearchDue() {
 		return false, nil
@@ -99,7 +104,8 @@ func (s *Shard) skipIdleCommit(ex *dataflow.Execution, e *dataflow.Epoch) (bool,
 	return true, nil
 }
 
-// condition calls an epoch crowded if its input has overdrawn the memory, or taken half the time that it may.
+// condition returns what the lockstep protocol must know of this shard. The epoch is Crowded if state exceeds its
+// memory limit by a quarter, or if the epoch has used half the transaction timeout, not counting the wait for peers.
 func (s *Shard) condition() lockstep.Condition {
 	used, limit := s.State.Memory()
 	return lockstep.Condition{
@@ -108,7 +114,8 @@ func (s *Shard) condition() lockstep.Condition {
 	}
 }
 
-// trim deletes what a shard has read, without delaying any epoch.
+// trim deletes the exchange topic's records that a shard has read. It runs in the background, so as not to delay an
+// epoch.
 func (s *Shard) trim(ctx context.Context, shard int, read shuffle.Offsets) {
 	needs := s.Rights.distributedNeeds(0)
 	go func() {

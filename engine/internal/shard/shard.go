@@ -1,5 +1,3 @@
-// Package shard runs a dataflow exactly once. It fences other workers, cuts the input into epochs, commits
-// each as one transaction, and decides what follows a failure.
 package shard
 
 import (
@@ -44,7 +42,7 @@ type Options struct {
 	Spans       *spans.Recorder // nil records none
 	ConnectorOf func(*monitor.Progress, *dsl.Node) connectors.Env
 
-	Index          int    // of the shard
+	Index          int    // the shard's number in the layout
 	Version, Shape string // of the pipeline; see layout.Layout
 
 	Worker, Principal string
@@ -74,7 +72,7 @@ type Options struct {
 //  3. State changes become final, and may reach the disk, only after their epoch has committed.
 //  4. After an abort every operator instance is new and every reader at its committed position.
 //
-// Its methods belong to one goroutine, the coordinator.
+// A Shard's methods must be called from one goroutine, the coordinator.
 type Shard struct {
 	Options
 	role
@@ -88,7 +86,8 @@ type Shard struct {
 	Commits *commit.Committer
 	txn     *commit.Transaction
 	Sources map[*dsl.Node]connectors.Source
-	// Journals holds, by source and split, the times of arrival that a backfill repeats.
+	// Journals holds the recorded arrival times of records, by source and split, so that a backfill gives each record
+	// the same time again.
 	Journals map[string]map[string]*arrivals.Journal
 	// ExchangeBytes is the memory budget of all inboxes.
 	ExchangeBytes int64
@@ -108,15 +107,15 @@ type Shard struct {
 	doubts     doubts
 	observer   observer
 	points     rewindPoints
-	stamp      deadletter.Stamp               // of dead letters
+	stamp      deadletter.Stamp               // the header that is added to dead letters
 	failedRows *redrive.Failures              // nil unless the shard is a backfill
-	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
+	reached    map[*dsl.Node]dataflow.Reached // see Reached
 
 	open           openEpoch
 	discovery      discovery
 	budget         commit.Budget
 	pacer          *fetchpace.Pacer
-	overrun        int64 // see dataflow.Env
+	overrun        int64 // the rows of the epoch that has overrun, for the next execution; see dataflow.Env.Overrun
 	firstAttempt   firstAttempt
 	endFlush       endFlush
 	temporaryFlush temporaryFlush
@@ -128,7 +127,7 @@ type Shard struct {
 	quiet          *dataflow.QuietTimes
 	unread         dataflow.Unread
 	lastCommit     lastCommit
-	outOfRange     uint64 // the last epoch in which an offset was not in the log
+	outOfRange     uint64 // the last epoch that failed because an offset was not in the log
 
 	createdTopics bool // CreateTopics has succeeded
 }
@@ -185,7 +184,7 @@ func (s *Shard) NewSibling(index int, recorder *spans.Recorder) *Shard {
 	return sibling
 }
 
-// Open opens the sources, and the sinks that use no topic. Close it also after an error.
+// Open opens the sources, and the sinks that use no topic. The caller must Close the shard even after an error.
 func (s *Shard) Open() (err error) {
 	if err = s.OpenSources(); err == nil && s.Index == 0 {
 		s.sinks.All, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
@@ -224,7 +223,7 @@ type Splits = map[*dsl.Node][]connectors.Split
 // Discover lists the splits of all sources. It returns ErrTopicRecreated if a topic ID changed.
 func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 	splits := Splits{}
-	s.Last.ForgetSplits(nil) // they may be back
+	s.Last.ForgetSplits(nil) // splits that were gone may have returned
 	for n, src := range s.Sources {
 		if r, ok := src.(connectors.Resumer); ok {
 			r.Resume(s.Last.PositionsOf(n.Name))
@@ -254,7 +253,7 @@ func (s *Shard) trackPositions(splits Splits) {
 	})
 }
 
-// env returns what the dataflow gets of the shard, after opening the sinks' ledgers anew.
+// env reopens the sinks' ledgers, and returns the environment for a new execution.
 func (s *Shard) env() (env dataflow.Env, err error) {
 	err = s.ledgers.open(s.State)
 	s.firstAttempt.resume(s.Last.Number.Load())
@@ -274,7 +273,8 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	}, err
 }
 
-// Build builds an execution from the committed positions and state. It reads each source by itself.
+// Build builds an execution from the committed positions and state. It reads each source separately, even if several
+// could share a changefeed.
 func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Execution, error) {
 	splits, err := s.splitStarts(ctx, listed)
 	if err != nil {
@@ -291,7 +291,7 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	}
 	env.Peers = s.startPeers()
 	env.CodePacedTo = codePacedTo
-	env.MayRepeat = env.Peers == nil && !s.AtLeastOnce // other shards have committed a shard's input
+	env.MayRepeat = env.Peers == nil && !s.AtLeastOnce // input that peers have committed cannot be split into smaller epochs
 	env.Overrun, s.overrun = s.overrun, 0
 	env.Redrives = s.redriver.index
 	env.Failures = s.failedRows
@@ -301,7 +301,7 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	return dataflow.Build(ctx, env, splits)
 }
 
-// splitStarts returns where each split begins, or continues.
+// splitStarts returns the position and the watermark at which each split begins or continues.
 func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][]dataflow.Split, error) {
 	splits := map[*dsl.Node][]dataflow.Split{}
 	for _, f := range s.Plan.Sources {

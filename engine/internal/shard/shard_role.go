@@ -10,15 +10,16 @@ import (
 
 // role is a shard's right to commit; see takeover_fencing.go.
 //
-// A worker's shard gets a group with Join, and a lease with Fence. Restore then makes it the owner, until a cut or
-// a failure disowns it, and it must take over again. A trial or a backfill has a private log, and owns that from the start.
+// A worker's shard gets a group from Join, and a lease from Fence. Restore then makes it the owner. A cut or a failure
+// disowns the shard, which must then take over again. A trial or a backfill has a private log, and is the owner from
+// the start.
 type role struct {
 	group      Group                  // nil outside a worker
-	assignment *membership.Assignment // likewise, and before the first take-over
+	assignment *membership.Assignment // nil outside a worker, and before the first take-over
 	lease      *membership.Lease
 	ownID      string // the transactional ID that was initialized last
 	owned      bool
-	failures   int // since the last commit
+	failures   int // failures since the last commit, for the backoff
 }
 
 // Owned reports whether the last epoch is loaded, and no other worker has committed since.
@@ -34,13 +35,14 @@ type Orders struct {
 	Stop <-chan struct{}
 	// Paused reports whether the pipeline is paused, and returns a channel that is closed when that may have changed.
 	Paused func() (bool, <-chan struct{})
-	// Redrives returns a number that changes when dead letters wait to be reprocessed, and is 0 before.
+	// Redrives returns a number that changes with each request to reprocess dead letters. It is 0 before the first
+	// request.
 	Redrives func() int64
 	// AfterCommit, if set, is called once Shard.Last is the epoch that has committed.
 	AfterCommit func(context.Context)
 }
 
-// Join makes the shard part of a worker that enters the group. Shard 0 joins again after each hold.
+// Join makes the shard part of a worker that is entering the group. Shard 0 joins again after each engine.Hold.
 func (s *Shard) Join(group Group, o Orders) {
 	s.group = group
 	s.stop = o.Stop
@@ -57,11 +59,11 @@ func (s *Shard) becomePrivate(log commit.Writer, lease *membership.Lease) {
 
 // Resign discards what is not committed, and forgets the group. Another run must take over again.
 func (s *Shard) Resign(ctx context.Context) error {
-	if s.Distributed() && s.txn.Log != nil { // it has left in the middle of an epoch, which would block readers
+	if s.Distributed() && s.txn.Log != nil { // the open transaction would block read_committed consumers
 		s.abandonTransaction(ctx)
 	}
 	s.assignment = nil
 	s.disown()
-	s.endFlush.ended = 0 // after a hold it flushes again, which also delivers the rows that still wait
+	s.endFlush.ended = 0 // after a hold the shard flushes again, which also delivers the rows that still wait
 	return errors.Join(s.endLeadership(), s.txn.Close())
 }

@@ -11,13 +11,13 @@ import (
 // ErrStopped ends a run that was asked to end.
 var ErrStopped = errors.New("stopped")
 
-// stopGrace is how long a run that was asked to end still takes steps. It leaves the others to the next
-// run, which then cannot be of a changed pipeline.
+// stopGrace is how long a run that was asked to end continues to run steps. It leaves the remaining steps to the next
+// run, which must then run the same version of the pipeline.
 const stopGrace = 5 * time.Second
 
 var errStopGrace = errors.New("the run was asked to end")
 
-// stopRequest follows the request to end a run.
+// stopRequest tracks whether, and since when, the run has been asked to end.
 type stopRequest struct {
 	stop     <-chan struct{} // closed to ask for the last epoch
 	stopSeen time.Time
@@ -57,7 +57,8 @@ func (s *stopRequest) stoppedFor(ctx context.Context) time.Duration {
 	return time.Since(s.stopSeen)
 }
 
-// awaitStopGrace returns errStopGrace once stopGrace has passed since stop was closed, or earlier nil if ctx ends.
+// awaitStopGrace waits until stop is closed and stopGrace has passed, and then returns errStopGrace. It returns nil if
+// ctx ends first.
 func awaitStopGrace(ctx context.Context, stop <-chan struct{}) error {
 	select {
 	case <-stop:

@@ -13,21 +13,22 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// defaultDeliveryGrace leaves a third of the time that a stop may take to the last commits.
+// defaultDeliveryGrace is two thirds of the time that a stop may take, which leaves a third for the last commits.
 const defaultDeliveryGrace = 20 * time.Second
 
-// unloggedStopWait is how long a stop waits for healthy sinks without a message.
+// unloggedStopWait is how long a stop waits for healthy sinks before it logs a warning.
 const unloggedStopWait = 2 * time.Second
 
-// rejecter writes the error rows of a delivery: an execution whose tasks are paused, or a builder.
+// rejecter sends the rows that a remote sink has rejected to the error port. It is an execution whose tasks are paused,
+// or a dataflow.Builder.
 type rejecter interface {
 	Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error
 }
 
-// Deliveries waits for remote sinks.
+// Deliveries waits for the rows in the outboxes to be delivered to remote sinks.
 //
-// Their deliveries advance only by commits. An ordinary epoch carries that progress along. Where none follows,
-// or none may, epochs without tasks commit only the progress and its error rows.
+// A delivery advances only when its progress is committed, which ordinary epochs do in passing. When no ordinary epoch
+// follows, or none may run, Deliveries commits epochs without tasks. They hold only the progress and the rejected rows.
 type Deliveries struct {
 	// Grace is how long a run that was asked to end still delivers the rows that wait.
 	Grace time.Duration
@@ -63,7 +64,7 @@ func (d *Deliveries) deliverAll(ctx context.Context, r rejecter) error {
 	return err
 }
 
-// fate says what becomes of the rows that a run does not deliver.
+// fate returns the words with which a warning explains what happens to the rows that the run does not deliver.
 func (d *Deliveries) fate() string {
 	if d.outboxes.Plan.Temporary {
 		return "are dropped, since a run without --data starts from scratch"
@@ -71,7 +72,8 @@ func (d *Deliveries) fate() string {
 	return "stay in the log for the next run"
 }
 
-// announceWait logs what a stop waits for, if there is an outage or the wait is long. It reports whether it has.
+// announceWait logs which sinks a stop is waiting for, if there is an outage or the wait is long. It reports whether it
+// has logged.
 func (d *Deliveries) announceWait(ctx context.Context) bool {
 	if !d.stopped(ctx) || d.stoppedFor(ctx) < unloggedStopWait && d.commits.Progress.Status() != monitor.StatusRetrying {
 		return false
@@ -81,7 +83,8 @@ func (d *Deliveries) announceWait(ctx context.Context) bool {
 	return true
 }
 
-// deliverWhile commits what is due, and waits for more while unfinished. No task may write meanwhile.
+// deliverWhile commits the deliveries' progress whenever a commit is due, until unfinished returns false or a stop has
+// used up its Grace. No task may write meanwhile.
 func (d *Deliveries) deliverWhile(ctx context.Context, r rejecter, unfinished func() bool) error {
 	for d.stoppedFor(ctx) < d.Grace {
 		err := d.outboxes.Err()

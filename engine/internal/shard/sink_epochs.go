@@ -20,7 +20,8 @@ type SinkEpochs struct {
 	deliveries *Deliveries
 }
 
-// WriteToSinks calls write, which must commit all that it writes.
+// WriteToSinks lets write send rows to the sinks while no execution runs, as a refresh of a table does. write must
+// commit all that it writes.
 func (s *Shard) WriteToSinks(ctx context.Context, write func(SinkEpochs) error) (err error) {
 	if err := s.beginLeadership(ctx); err != nil {
 		return err
@@ -78,8 +79,8 @@ func (e SinkEpochs) Drain(ctx context.Context) error {
 	return ErrStopped
 }
 
-// ScanUndelivered emits the rows that Drain has left in a sink's outbox, because they wait for a whole epoch
-// or for the correction of a rejected row.
+// ScanUndelivered emits the rows that Drain has left in a sink's outbox. Such rows wait for the end of a source's
+// snapshot or transaction, or for the correction of a rejected row.
 func (e SinkEpochs) ScanUndelivered(ctx context.Context, sink *dsl.Node, emit func(*columnar.Batch) error) error {
 	return e.deliveries.outboxes.ScanUndelivered(ctx, sink, emit)
 }

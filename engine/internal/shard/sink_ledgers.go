@@ -19,8 +19,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// ledgers holds the ledgers of the latest execution's sinks; see epoch_flush.go. The coordinator calls its
-// methods while the tasks are paused.
+// ledgers holds a ledger for each sink of the latest execution. A ledger records the provisional rows that an
+// end-of-input flush has written, so that a later run can skip or correct them; see epoch_flush.go. The coordinator
+// calls these methods while the tasks are paused.
 type ledgers struct {
 	commit.NopParticipant
 	plan     *plan.Plan
@@ -34,9 +35,9 @@ type ledgers struct {
 	streams map[*dsl.Node]*ledger.Stream
 	tables  map[*dsl.Node]*ledger.Table
 
-	writers  map[*dsl.Node]func(*columnar.Batch) error // to the tables' sinks
+	writers  map[*dsl.Node]func(*columnar.Batch) error // write corrections to the sinks of tables
 	outdated map[*dsl.Node]int64                       // rows that the open epoch has found outdated, by sink
-	expired  time.Time                                 // see expireEvery
+	expired  time.Time                                 // when the streams' ledgers were last expired; see expireEvery
 }
 
 // close forgets the ledgers, whose state is about to be replaced.
@@ -75,7 +76,7 @@ func (l *ledgers) open(backend *state.Backend) error {
 	return nil
 }
 
-// of returns the ledger of a stream's or a table's sink, and nil for the other.
+// of returns a sink's ledger. At most one result is set, depending on whether the sink writes a stream or a table.
 func (l *ledgers) of(sink *dsl.Node) (*ledger.Stream, *ledger.Table) {
 	return l.streams[sink], l.tables[sink]
 }
@@ -87,14 +88,16 @@ func (l *ledgers) beginEndFlush(number uint64) {
 	}
 }
 
-// keepTags is called if an end-of-input flush takes more than one epoch.
+// keepTags tells the ledgers that the end-of-input flush takes more than one epoch; see ledger.Book.KeepTags.
 func (l *ledgers) keepTags() {
 	if l.book != nil {
 		l.book.KeepTags()
 	}
 }
 
-// finishEndFlush is called once all rows of an end-of-input flush have reached the sinks, in each epoch until it is done.
+// finishEndFlush deals with the rows of earlier flushes that this flush has not repeated: it corrects the tables'
+// sinks, and counts the streams' rows as outdated. It is called once all rows of the flush have reached the sinks, and
+// again in each epoch until it reports done.
 func (l *ledgers) finishEndFlush(ex *dataflow.Execution) (done bool, err error) {
 	if l.book == nil || l.book.Empty() {
 		return true, nil
@@ -102,7 +105,7 @@ func (l *ledgers) finishEndFlush(ex *dataflow.Execution) (done bool, err error) 
 	return l.correctSinks(ex, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Reconcile() })
 }
 
-// warnOfHeld names the sinks that lack rows of the end-of-input flush that has ended.
+// warnOfHeld logs a warning for each sink from which the finished end-of-input flush has held changes back.
 func (l *ledgers) warnOfHeld(log *slog.Logger) {
 	for n, stream := range l.streams {
 		if held := stream.Held(); held > 0 {
@@ -112,10 +115,11 @@ func (l *ledgers) warnOfHeld(log *slog.Logger) {
 	}
 }
 
-// expireEvery is how often a pipeline that no longer ends looks through its streams' ledgers.
+// expireEvery is how often a pipeline that was bounded, and no longer is, checks its streams' ledgers for expired rows.
 const expireEvery = 10 * time.Second
 
-// expire is like finishEndFlush for an epoch of a pipeline that no longer ends.
+// expire does the job of finishEndFlush in a pipeline that is no longer bounded, and so has no flush. It corrects the
+// tables' sinks, and drops the streams' provisional rows that the watermark has passed.
 func (l *ledgers) expire(ex *dataflow.Execution, stopping bool) (done bool, err error) {
 	if l.book == nil || l.book.Empty() {
 		return true, nil
@@ -137,8 +141,9 @@ func (l *ledgers) expire(ex *dataflow.Execution, stopping bool) (done bool, err 
 	return done, err
 }
 
-// correctSinks corrects the tables' sinks, as far as the epoch has room. outdated, if not nil, counts the rows
-// that a stream's sink cannot take back.
+// correctSinks writes corrections to the tables' sinks, as far as the epoch has room, and reports whether it has
+// finished. If outdated is not nil, it is called for each stream's sink, to count the wrong rows that the sink cannot
+// retract.
 func (l *ledgers) correctSinks(ex *dataflow.Execution, outdated func(*dsl.Node, *ledger.Stream) (rows int64, done bool, err error)) (bool, error) {
 	all := true
 	for n, table := range l.tables {

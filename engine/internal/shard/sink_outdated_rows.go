@@ -10,8 +10,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// publishOutdated tells queries which records the open epoch has dropped from the ledgers. It writes to the status
-// topic within the transaction: if the epoch aborts, the next run may find those rows right after all.
+// publishOutdated records for queries which of a sink's records are outdated: provisional rows that turned out wrong,
+// and that the open epoch has dropped from the ledgers. It writes to the status topic within the transaction, because
+// after an abort the next run may find the rows right after all.
 func (l *ledgers) publishOutdated(ctx context.Context) error {
 	for n, stream := range l.streams {
 		rows := stream.TakeOutdated()

@@ -5,7 +5,8 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 )
 
-// forgetGoneSplits makes the next epoch forget the splits that are gone. The execution must have those of the last Discover.
+// forgetGoneSplits makes the next epoch drop the positions of splits that no longer exist, such as deleted files. The
+// execution must be running the splits that the last Discover has listed.
 func (s *Shard) forgetGoneSplits() {
 	var all []committed.Forgotten
 	for n, source := range s.Sources {

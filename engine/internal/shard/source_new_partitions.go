@@ -12,16 +12,17 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Producers use a new partition at once, and it starts at the committed watermark of the others. So no watermark
-// may commit that was reached after the partition was added. An epoch therefore counts its topics' partitions after
-// it has read its rows, and before it commits. If there are more, it is aborted, and runs again with them.
+// Producers use a new partition at once, and its split starts at the committed watermark of the other splits. So a
+// watermark that was reached after the partition was added must not be committed. An epoch therefore counts its topics'
+// partitions after it has read its rows, and before it commits. If a topic has grown, the epoch is aborted, and runs
+// again with the new partitions.
 //
-// A pipeline without input commits next to nothing, so this costs it next to nothing.
+// A pipeline without input rarely commits, so it rarely pays for this check.
 
 // discovery is what an execution knows of its sources' splits.
 type discovery struct {
-	listedAt  time.Time // when it last listed all splits
-	confirmed Splits    // the partitions that each commit confirms
+	listedAt  time.Time // when all splits were last listed
+	confirmed Splits    // the splits of the sources whose partitions are counted before each commit
 }
 
 // newDiscovery returns the discovery of an execution that has listed its splits.
@@ -45,7 +46,7 @@ func (s *Shard) confirmPartitions(ctx context.Context) error {
 		switch grown, err := s.hasGrown(ctx, n, len(known)); {
 		case err != nil:
 			return fmt.Errorf("source %s: look for new partitions: %w", n.Name, err)
-		case grown && s.AtLeastOnce: // an abort would repeat the epoch's results, so the search follows its commit
+		case grown && s.AtLeastOnce: // an abort would repeat the epoch's results, so list the splits after its commit
 			s.discovery.listedAt = time.Time{}
 		case grown:
 			return errSplitsChanged
@@ -57,7 +58,7 @@ func (s *Shard) confirmPartitions(ctx context.Context) error {
 // hasGrown reports whether the source of a topic has more splits than are known.
 func (s *Shard) hasGrown(ctx context.Context, source *dsl.Node, known int) (bool, error) {
 	t, err := s.Client.DescribeTopic(ctx, s.Plan.SourceTopic(source))
-	if errors.Is(err, client.ErrUnknownTopic) { // its readers report that
+	if errors.Is(err, client.ErrUnknownTopic) { // the source's readers report the missing topic
 		return false, nil
 	}
 	if err != nil || len(t.Partitions) <= known {

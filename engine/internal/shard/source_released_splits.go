@@ -11,16 +11,18 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
-// there may be thousands.
+// advanceReleasedEvery is how often released splits commit their watermarks. Each split costs a record, and there may
+// be thousands.
 const advanceReleasedEvery = 10 * time.Second
 
 // releasedSplits advances the watermarks of splits that have ended.
 //
-// A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
-// that it holds no window open, and commits the watermark of the other splits, up to which windows
-// have closed. In a bounded pipeline it keeps its hold until the end-of-input flush, since a later run
-// may resume there, until memory is short, or until a newer file supersedes it. It then follows its source's others.
+// A released split has ended and sends MaxTime, so that it keeps no window open. It commits not MaxTime but the
+// watermark of the other splits, up to which windows have closed.
+//
+// If the pipeline has unbounded sources, a split is released as soon as it ends. In a bounded pipeline a later run may
+// resume the split, so it keeps holding the watermark back until the end-of-input flush, until memory is short, or
+// until a newer file supersedes it. A superseded split follows the other splits of its own source.
 type releasedSplits struct {
 	plan     *plan.Plan
 	last     *committed.Epoch
@@ -29,8 +31,8 @@ type releasedSplits struct {
 
 func (s *releasedSplits) overdue() bool { return time.Since(s.advanced) >= advanceReleasedEvery }
 
-// advance raises the watermarks of released splits to where windows have closed. This is
-// due before the run ends, and periodically in case it crashes.
+// advance raises the watermarks of released splits in acks to where windows have closed, if due is set. Otherwise it
+// only keeps them from falling. The caller sets due before the run ends, and periodically in case of a crash.
 func (s *releasedSplits) advance(acks *dataflow.Acks, due bool) {
 	if due {
 		s.advanced = time.Now()
@@ -73,7 +75,9 @@ func (s *releasedSplits) advance(acks *dataflow.Acks, due bool) {
 	}
 }
 
-// closedFor returns the watermark that stands for what the end of a source's group has closed for good, or MinTime.
+// closedFor returns the watermark for a released split when no split of its group holds the watermark back any more:
+// the time up to which the group's operators have closed results permanently, plus their lateness. It is MinTime if
+// they have closed none.
 func (s *releasedSplits) closedFor(source *dsl.Node, acks *dataflow.Acks) int64 {
 	to := columnar.MinTime
 	for n, closed := range acks.Closed {

@@ -12,8 +12,10 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 )
 
-// NewBackfill returns a shard that runs g under the names of s, with state in a temporary directory. It
-// discards what it writes to the log. The caller must give it sources, and close its state.
+// A backfill computes state again from a replay of the input, for a rebuild or a rewind. Package upgrade drives it.
+
+// NewBackfill returns a shard that runs g with the stable names of s, and keeps its state in a temporary directory. The
+// new shard discards what it writes to the log. The caller must give it sources, and close its state.
 func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
 	o.Plan = plan.New(g)
@@ -31,14 +33,14 @@ func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	return r
 }
 
-// Reached returns how far the operators of a backfill have come.
+// Reached returns the watermarks that a backfill's operators had reached at its last commit.
 func (s *Shard) Reached() map[*dsl.Node]dataflow.Reached { return s.reached }
 
 // FailedRows returns the rows that have failed in a backfill.
 func (s *Shard) FailedRows() *redrive.Failures { return s.failedRows }
 
 // Backfill reads the splits to their ends, without an end-of-input flush. It retries after failures that need no
-// take-over. prepare is called before each execution runs.
+// take-over. It calls prepare on each execution before running it.
 func (s *Shard) Backfill(ctx context.Context, splits Splits, prepare func(*dataflow.Execution)) error {
 	for {
 		err := s.BackfillOnce(ctx, splits, prepare)

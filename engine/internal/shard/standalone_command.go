@@ -11,8 +11,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// CheckGuest is CheckCluster for a command, which must also be able to hold the workers, and to read some of the
-// sinks' topics.
+// A guest is a shard that a command, such as a rewind, uses to do a worker's job without joining the group.
+
+// CheckGuest is CheckCluster for a command. A command must also be allowed to write the status topic, through which it
+// holds the workers, and to read the sinks' topics that are listed in read.
 func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 	err := s.CheckCluster(ctx)
 	if err != nil && !is[*access.RightsMissing](err) {
@@ -28,7 +30,8 @@ func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 	return s.Rights.checkMembership(ctx)
 }
 
-// FenceAsGuest is Fence for a command that does not join the group. A worker that takes over fences it in turn.
+// FenceAsGuest is Fence for a command that does not join the group. A worker that takes over later fences the command
+// in turn.
 func (s *Shard) FenceAsGuest(ctx context.Context) error {
 	s.points.guest = true
 	outside := &client.Generation{GroupMeta: client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}}

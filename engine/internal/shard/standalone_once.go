@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// RunOnce runs an open shard with temporary state from nothing, and discards what it writes to the log. It
-// ends with the input, with ctx or with the first failure. The caller must close the state.
+// RunOnce runs an open shard with empty temporary state, and discards what the shard writes to the log. It returns when
+// the input or ctx ends, or at the first failure. The caller must close the state.
 func (s *Shard) RunOnce(ctx context.Context) error {
 	s.becomePrivate(&commit.DiscardLog{}, membership.NewLease(&client.Generation{}))
 	s.stop = ctx.Done()
@@ -30,8 +30,8 @@ func (s *Shard) RunOnce(ctx context.Context) error {
 	}
 }
 
-// runWithoutAborts runs one execution. Unlike Run, it completes all that was read before it ends for new
-// splits, so no sink gets a row twice.
+// runWithoutAborts runs one execution. When new splits appear, it finishes processing the rows that were read before it
+// returns. Run would abort the epoch instead, and a sink could get a row twice.
 func (s *Shard) runWithoutAborts(ctx context.Context) error {
 	ex, splits, err := s.newExecution(ctx)
 	if err != nil {

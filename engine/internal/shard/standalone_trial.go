@@ -12,14 +12,17 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// This file supports engine.Trial, which runs a pipeline's tests in memory.
+
 // UseMemoryLog gives a shard a log in memory, and an exchange that never makes a sender wait.
 func (s *Shard) UseMemoryLog() {
 	s.becomePrivate(&commit.MemoryLog{}, membership.NewLease(&client.Generation{}))
 	s.ExchangeBytes = exchange.Unbounded
-	s.State.Stores = nil // a crash loses them
+	s.State.Stores = nil // the shard gets its own stores, which Crash discards
 }
 
-// Crash makes a shard with a log in memory lose all else, and recover from that log.
+// Crash simulates a process crash after UseMemoryLog: the shard loses everything except its log, and recovers from that
+// log.
 func (s *Shard) Crash(ctx context.Context) error {
 	log, recorded := s.txn.Log.(*commit.MemoryLog), committed.NewRecorded()
 	if err := errors.Join(log.Abort(ctx), s.State.Close(), log.Read(s.Plan.SplitsTopic(), recorded.Apply)); err != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// The steps of a take-over, in the order in which a worker takes them.
+// In a take-over, a worker fences the shard's last worker and continues from the last commit. This file has the stages
+// in the order in which package engine calls them.
 
 // CheckCluster ends the last leadership. It fails if the cluster lacks transactions, or the pipeline lacks ACLs.
 func (s *Shard) CheckCluster(ctx context.Context) (err error) {
@@ -34,7 +35,8 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// The names of outboxes and intakes are a guess so far. That must not refuse the run, but it completes a refusal.
+	// The topic names of outboxes and intakes are only a guess until the last epoch is loaded. So missing ACLs on them
+	// must not refuse the run, but they are listed if it is refused anyway.
 	known := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims })
 	if err := s.Rights.check(ctx, s.Rights.needsOf(known)); !is[*access.RightsMissing](err) {
 		return err
@@ -56,7 +58,7 @@ func (s *Shard) CreateTopics(ctx context.Context) error {
 	return s.State.Attach(ctx)
 }
 
-// Attach is CheckCluster and CreateTopics for a shard other than 0, which finds its topics made.
+// Attach replaces CheckCluster and CreateTopics for a shard other than 0, whose topics shard 0 has created.
 func (s *Shard) Attach(ctx context.Context) (err error) {
 	if s.State.Cluster == "" {
 		if s.State.Cluster, err = s.Client.ClusterID(ctx); err != nil {
@@ -66,21 +68,23 @@ func (s *Shard) Attach(ctx context.Context) (err error) {
 	return s.State.Attach(ctx)
 }
 
-// AwaitLayout is called while the shard has an assignment, but no layout has the shard. It lets others have the state.
+// AwaitLayout is called while the worker is assigned the shard, but no layout includes the shard yet. It releases the
+// shard's state partitions, unless they are parked, so that other shards or the standby can use them.
 func (s *Shard) AwaitLayout() {
 	if !s.cuts.parked {
 		s.State.Release()
 	}
 }
 
-// StandBy lets go of what only the active worker needs.
+// StandBy releases what only the active worker needs: the open transaction, the state in memory and the sources'
+// resources.
 func (s *Shard) StandBy(ctx context.Context) {
 	s.Progress.StandBy()
 	for _, n := range s.Plan.Outboxes() {
 		s.Progress.Health(n).Backlog(-1) // only the active worker knows it
 	}
 	if s.txn.Log != nil {
-		s.abandonTransaction(ctx) // of a rebuild that was cut short
+		s.abandonTransaction(ctx) // an interrupted rebuild may have left a transaction open
 	}
 	s.State.Release()
 	for _, source := range s.Sources {
@@ -90,7 +94,7 @@ func (s *Shard) StandBy(ctx context.Context) {
 	}
 }
 
-// Fence makes the holder of a lease the only worker that can commit, and ends the last one's transaction.
+// Fence makes the holder of a lease the only worker that can commit, and ends the previous worker's transaction.
 func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l *membership.Lease) error {
 	s.assignment = assignment
 	s.lease = l
@@ -100,13 +104,14 @@ func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l 
 	return s.openWriter(ctx)
 }
 
-// LoadEpoch gives the nodes what the last committed epoch has recorded under their names.
+// LoadEpoch loads the record of the last committed epoch into Last, and selects the state partitions that its layout
+// gives to this shard.
 func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	renamed, err := s.Last.Load(recorded)
 	if err != nil {
 		return err
 	}
-	s.doubts.drainReported() // they concern what was not committed
+	s.doubts.drainReported() // the doubts concern epochs that were not committed
 	s.ledgers.close()
 	s.State.Partitions = nil
 	if s.Distributed() {
@@ -115,8 +120,9 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	return s.State.AdoptEpoch(renamed)
 }
 
-// Resume sets the positions to those of a recovery scan, and lets staged sinks commit the last handle and
-// discard the rest. If only this worker's checkpoints still have some state, it writes that again.
+// Resume sets the positions to what the recovery scan has found. Staged sinks then publish the output of the last
+// committed epoch, and discard any later output. If the changelog has lost state that this worker's checkpoints still
+// have, Resume writes the state to the changelog again.
 func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error {
 	found.Resume.ReportMoved(s.Logger)
 	for _, gap := range found.Resume.Gaps {

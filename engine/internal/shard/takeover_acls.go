@@ -39,7 +39,7 @@ func (r Rights) needs() access.Needs {
 	return r.needsOf(topics)
 }
 
-// distributedNeeds returns what that many shards need besides.
+// distributedNeeds returns the additional topics and transactional IDs that a layout of that many shards needs.
 func (r Rights) distributedNeeds(shards int) access.Needs {
 	n := r.needsOf(r.Plan.DistributedTopics())
 	for shard := 1; shard < shards; shard++ {
@@ -61,16 +61,17 @@ func (r Rights) needsOf(topics []plan.Topic) access.Needs {
 	return n
 }
 
-// explain adds to err which of the needs are denied, if it is an authorization error.
+// explain adds the missing ACLs among needs to err, if err is an authorization error.
 func (r Rights) explain(ctx context.Context, needs access.Needs, err error) error {
 	if errors.Is(err, client.ErrNotAuthorized) && !is[*access.RightsMissing](err) {
-		have, _ := r.Client.TopicRights(ctx, needs.TopicNames()...) // without them the explanation is shorter
+		have, _ := r.Client.TopicRights(ctx, needs.TopicNames()...) // if this fails, the explanation only omits the topics
 		return needs.Explain(err, have, true)
 	}
 	return err
 }
 
-// explainDenial adds the missing ACLs to an authorization error.
+// explainDenial adds the missing ACLs to an authorization error. joined is whether the worker has already used its
+// group and its transactional ID.
 func (r Rights) explainDenial(ctx context.Context, cause error, joined bool) error {
 	if is[*access.RightsMissing](cause) {
 		return cause
@@ -88,7 +89,8 @@ func (r Rights) ExplainDenial(ctx context.Context, err error) error {
 	return r.explain(ctx, r.needs(), err)
 }
 
-// CheckSweeps fails if the pipeline may not read the topics of these sinks, as it must to delete their stale keys.
+// CheckSweeps fails if the pipeline may not read the topics of these sinks. It must read them to find and delete stale
+// keys.
 func (r Rights) CheckSweeps(ctx context.Context, sinks []*dsl.Node) error {
 	var topics []plan.Topic
 	for _, n := range sinks {
@@ -107,8 +109,8 @@ func (r Rights) CheckSweeps(ctx context.Context, sinks []*dsl.Node) error {
 	return needs.CheckTopics(have)
 }
 
-// checkMembership fails if the group or the transactional ID is denied, which a worker finds out by using them.
-// A command would have stopped the workers by then. Whatever else goes wrong here shows again in use.
+// checkMembership fails if the ACLs deny the group or the transactional ID. A worker finds that out by using them, but
+// a command would have stopped the workers by then. Other errors are ignored here, since they recur on use.
 func (r Rights) checkMembership(ctx context.Context) error {
 	var denied []error
 	if r.deniesGroup(ctx) {
@@ -130,7 +132,7 @@ func (r Rights) deniesGroup(ctx context.Context) bool {
 	if err != nil || len(resp.Groups) != 1 {
 		return errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	g := resp.Groups[0] // its operations are not positive if the broker does not report them
+	g := resp.Groups[0] // AuthorizedOperations is not positive if the broker does not report it
 	return g.ErrorCode == kerr.GroupAuthorizationFailed.Code || g.AuthorizedOperations > 0 && g.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0
 }
 

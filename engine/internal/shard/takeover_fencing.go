@@ -15,12 +15,12 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// All workers of a pipeline share one transactional ID for each shard. Whoever initialized it last has completed
-// its open transaction, and alone can commit the next; the group only says who should try. So
-// every initialization is a take-over, after which a worker must look up the last commit again.
+// All workers of a pipeline share one transactional ID for each shard. The worker that initialized the ID last has
+// completed the ID's open transaction, and is the only one that can commit; the group only decides which worker should
+// try. So every initialization is a take-over, after which the worker must look up the last commit again.
 //
-// An epoch number does not tell whose commit that is, since a successor continues with the same
-// numbers. So each commit carries an ID: its number and a random ID of the take-over.
+// An epoch number does not identify the worker that made a commit, since a successor continues with the same numbers.
+// So each commit carries a commit ID: its epoch number and a random ID of the take-over.
 
 func (o *Options) transactionalID() string { return o.shardID(o.Index) }
 
@@ -51,7 +51,8 @@ func (s *Shard) openWriter(ctx context.Context) error {
 }
 
 func (s *Shard) newProducer(id string) commit.Writer {
-	// The buffers come on top of the budget, so they follow its size. The changelog's open batches take as much again.
+	// The producer's buffer is not counted in the state's memory budget, so it scales with that budget. The changelog's
+	// open batches take as much memory again.
 	options := s.Plan.Graph.Options
 	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(s.State.BufferMemory()/16, 4<<20), 64<<20)}
 	if batch := int(o.BufferBytes) / max(int(options.StatePartitions), 1); batch < 1<<20 {
@@ -60,7 +61,7 @@ func (s *Shard) newProducer(id string) commit.Writer {
 	return commit.NewWriter(s.Client, client.TxnOptions{TransactionalID: id, Timeout: s.txn.Timeout(), ProducerOptions: o}, s.AtLeastOnce)
 }
 
-// initWriter replaces the writer by one with the given transactional ID.
+// initWriter replaces the shard's producer by a new producer, and initializes the given transactional ID.
 func (s *Shard) initWriter(ctx context.Context, id string) error {
 	_ = s.txn.Close() // only discards records
 	s.txn.Log, s.ownID = s.newProducer(id), id
@@ -71,13 +72,14 @@ func (s *Shard) initWriter(ctx context.Context, id string) error {
 	return nil
 }
 
-// othersRun reports whether other shards may be using the IDs that are otherwise those of workers.
+// othersRun reports whether other shards may be running. The transactional ID of a shard, NAME/1, can look like the ID
+// of a worker, so no worker's ID may be initialized then.
 func (s *Shard) othersRun() bool {
 	return s.Index != 0 || s.group != nil && s.group.Layout().Distributed()
 }
 
-// fallBackToWorkerID serves ACLs that were written for an earlier release. The group's generation
-// still fences the other workers.
+// fallBackToWorkerID uses the worker's own ID as the transactional ID, since ACLs that were written for an earlier
+// release allow only that ID. The group's generation still fences the other workers.
 func (s *Shard) fallBackToWorkerID(ctx context.Context, denied error) error {
 	if err := s.initWriter(ctx, s.WorkerID()); errors.Is(err, client.ErrNotAuthorized) {
 		return denied
@@ -89,8 +91,8 @@ func (s *Shard) fallBackToWorkerID(ctx context.Context, denied error) error {
 	return nil
 }
 
-// abortWorkerTransactions aborts the transactions that workers have left open under IDs of their own. That
-// only saves time: otherwise consumers and this worker's restore wait until they time out.
+// abortWorkerTransactions aborts the transactions that other workers have left open under their worker IDs. That only
+// saves time: otherwise consumers and this worker's restore wait until the transactions time out.
 func (s *Shard) abortWorkerTransactions(ctx context.Context, own string) {
 	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
 	defer cancel()
@@ -132,8 +134,8 @@ func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (id string, er
 	return s.Log.LastCommitID(ctx, s.Last)
 }
 
-// abandonTransaction aborts what a worker has written that no longer runs the pipeline. It fences
-// nobody. A failure is harmless: the successor or the timeout aborts the transaction.
+// abandonTransaction aborts the open transaction of a worker that no longer runs the pipeline. It fences nobody. A
+// failure is harmless: the successor or the timeout aborts the transaction.
 func (s *Shard) abandonTransaction(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
 	defer cancel()

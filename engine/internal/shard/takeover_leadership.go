@@ -11,14 +11,15 @@ import (
 )
 
 // Connectors act on remote systems only during a leadership: from the end of a take-over until the worker can
-// no longer be sure that it is the active one. A leadership outlasts aborts.
+// no longer be sure that it is the active one. An aborted epoch does not end the leadership.
 
-// Env returns the environment of a connector that runs, which has Ownership.
+// Env returns the environment of a running connector, with the services connectors.Ownership and connectors.Doubts.
 func (s *Shard) Env(n *dsl.Node) connectors.Env {
 	return s.Connector(n).WithService(s.Owner.Of(n)).WithService(doubtsOf{&s.doubts, n})
 }
 
-// beginLeadership begins a leadership and its deliveries, unless they have begun.
+// beginLeadership begins a leadership and starts the deliveries to remote sinks, unless it has done so already. Only
+// shard 0 leads.
 func (s *Shard) beginLeadership(ctx context.Context) error {
 	if s.Index != 0 {
 		return nil

@@ -1,5 +1,13 @@
-// Package state holds the stores of a pipeline's keyed operators. It restores them from checkpoints and
-// the changelog, and writes checkpoints between epochs.
+// Package state holds the stores of a pipeline's keyed operators. It restores them from local checkpoints and the
+// changelog topic, and writes checkpoints between epochs.
+//
+// A worker has one [Stores] (stores*.go), with a database for each operator. Each shard has a [Backend] (backend*.go),
+// which holds some of the state partitions, restores them (restore*.go) and checkpoints them (checkpoint.go). A standby
+// (standby*.go) applies the changelog to partitions that the worker may be assigned later.
+//
+// A hold is the exclusive right to use some state partitions. The tail is the part of the changelog after a checkpoint.
+// A task is a statestore.Task: the state of one operator goroutine. A store is named by its operator's stable name,
+// which survives a rename with `was`.
 package state
 
 import (
@@ -24,7 +32,7 @@ import (
 type Options struct {
 	FS          vfs.FS
 	Dir         string
-	Parallelism int // tasks of a keyed operator that asks for no number
+	Parallelism int // the number of tasks of a keyed operator that sets no parallelism
 	AtLeastOnce bool
 	Plan        *plan.Plan
 	Log         *committed.Log
@@ -33,7 +41,7 @@ type Options struct {
 	Progress    *monitor.Progress
 	// Stores are the worker's. If nil, the backend has its own in FS and Dir.
 	Stores *Stores
-	// Budget is for the backend's own stores; default one of options.state_memory.
+	// Budget is the memory budget of the backend's own stores; default a new budget of options.state_memory.
 	Budget *statestore.Budget
 }
 
@@ -43,18 +51,18 @@ type Backend struct {
 	Options
 	// Partitions are the state partitions of the next Load, ascending; nil means all.
 	Partitions []int32
-	// Cluster and changelogID identify the changelog that the stores belong to.
+	// Cluster and ChangelogID identify the changelog that the stores belong to.
 	Cluster     string
 	ChangelogID [16]byte
 
 	private *Stores   // see Options.Stores
-	only    *dsl.Node // see NewTemporary
+	only    *dsl.Node // if set, the only node with a store; see NewTemporary
 	hold    *hold
 	states  map[*dsl.Node]*keyedState // nil without a hold
 	loaded  bool                      // states hold the last committed epoch
-	parked  *parked                   // nil with a hold
+	parked  *parked                   // set only while hold is nil; see Park
 
-	// Only a standby has these.
+	// Only the backend of a standby sets these. yield ends the standby when a shard needs its partitions.
 	yield     func()
 	ownBudget *statestore.Budget
 
@@ -66,7 +74,7 @@ type Backend struct {
 	scannedEnds []int64
 
 	checkpointDue  atomic.Bool  // set by the coordinator, read by tasks
-	checkpointLag  atomic.Int32 // likewise; slices are doubled this often
+	checkpointLag  atomic.Int32 // set and read in the same way; how many times checkpointSlice is doubled
 	lastCheckpoint time.Time
 	lastPostponed  time.Time // see checkpointCanWait
 	checkpointed   uint64    // the first epoch that the last checkpoint lacks; 0 if unknown
@@ -78,10 +86,10 @@ type Backend struct {
 // and a task per goroutine that owns part of the state partitions.
 type keyedState struct {
 	node  *dsl.Node
-	name  string // stable
+	name  string // the operator's stable name
 	store *store
 	tasks []*statestore.Task
-	owner []int32 // task of each state partition; -1 for those of other shards
+	owner []int32 // the index in tasks for each state partition; -1 for the partitions of other shards
 }
 
 func (k *keyedState) release() {
@@ -164,8 +172,8 @@ func (b *Backend) Close() error {
 // pipeline can have its name.
 var LedgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism: 1}
 
-// storeOwners returns the nodes that have a store. Only an end-of-input flush fills the ledgers, so a pipeline
-// that never ends needs them only if it once did.
+// storeOwners returns the nodes that have a store. Only an end-of-input flush fills the ledgers, so an unbounded
+// pipeline needs their store only if it was once bounded.
 func (b *Backend) storeOwners() []*dsl.Node {
 	if b.only != nil {
 		return []*dsl.Node{b.only}
@@ -197,11 +205,13 @@ func (b *Backend) Memory() (used, limit int64) {
 	return 0, b.Plan.Graph.Options.StateMemory
 }
 
-// leastBufferMemory keeps epochs and buffers efficient for a pipeline that starts while its share is tiny.
+// leastBufferMemory keeps epochs and buffers efficient for a pipeline that starts while its share of the process's
+// memory is tiny.
 const leastBufferMemory = 32 << 20
 
-// BufferMemory returns the size from which epochs, inboxes and the producer's buffer derive. It is
-// options.state_memory. If the file does not set that, a smaller share lowers it, since buffers come on top.
+// BufferMemory returns the size from which the limits of epochs, inboxes and the producer's buffer are derived:
+// options.state_memory. If the pipeline's file does not set that option, a smaller share of the process's memory lowers
+// the size, since the buffers are not counted in the share.
 func (b *Backend) BufferMemory() int64 {
 	o := b.Plan.Graph.Options
 	if !o.StateMemoryUnset {
@@ -223,8 +233,9 @@ func (b *Backend) Attach(ctx context.Context) (err error) {
 	return err
 }
 
-// AdoptEpoch adapts to an epoch that was just loaded. If renamed, the stores were opened under names that
-// were guessed, to detect early if another process holds them.
+// AdoptEpoch adapts the backend to an epoch that was just loaded. Attach opens the stores before that, under guessed
+// names, to detect early if another process has locked them. renamed means that the guess was wrong, so AdoptEpoch
+// opens the right stores.
 func (b *Backend) AdoptEpoch(renamed bool) error {
 	b.keepsLedgers = b.Last.HasLedgers || b.Plan.FillsLedgers()
 	if !renamed {
@@ -235,8 +246,8 @@ func (b *Backend) AdoptEpoch(renamed bool) error {
 	return err
 }
 
-// Of returns an operator's stable name, its tasks, and the task of each state partition, which is -1 for those of
-// other shards. There are no tasks if it has no store.
+// Of returns an operator's stable name, its tasks, and the index of the task for each state partition, which is -1 for
+// the partitions of other shards. There are no tasks if the operator has no store.
 func (b *Backend) Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32) {
 	if k := b.states[n]; k != nil {
 		tasks, owner = k.tasks, k.owner
@@ -244,7 +255,8 @@ func (b *Backend) Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner 
 	return b.Last.StableName(n), tasks, owner
 }
 
-// Entries passes the state of the operators to put, as changelog records. nil means all state.
+// Entries passes the state of the given operators to put, as changelog records. If operators is nil, it passes all
+// state.
 func (b *Backend) Entries(operators []*dsl.Node, put committed.RecordFunc) error {
 	if operators == nil {
 		operators = slices.Collect(maps.Keys(b.states))
@@ -275,7 +287,7 @@ func (b *Backend) Finalize(keep bool) {
 	}
 }
 
-// Abort rolls back all changes of the open epoch, also those of the ledgers.
+// Abort rolls back all changes of the open epoch, including the ledgers' changes.
 func (b *Backend) Abort() {
 	for _, k := range b.states {
 		for _, t := range k.tasks {

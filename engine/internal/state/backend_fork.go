@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// An end-of-input flush of several epochs commits and evicts changes that never reach the changelog. It does so on a
-// fork of the operators' stores. The ledgers are not forked.
+// An end-of-input flush that takes several epochs commits and evicts changes that never reach the changelog. So it
+// works on a fork of the operators' stores, which is discarded afterwards. The ledgers are not forked.
 
 // Fork forks the operators' stores. Tasks must be paused, and the backend must have all partitions.
 func (b *Backend) Fork() error {
@@ -18,8 +18,8 @@ func (b *Backend) Fork() error {
 	return nil
 }
 
-// EndFork discards the operators' state, in memory and on the forks, and loads the checkpoints that were
-// forked. It reports whether they are all of the given epoch. Otherwise the caller must call Load.
+// EndFork discards the operators' state, in memory and on the forks, and loads the checkpoints from before the fork. It
+// reports whether all of those checkpoints belong to the given epoch. Otherwise the caller must call Load.
 func (b *Backend) EndFork(epoch uint64) (loaded bool, err error) {
 	for _, f := range b.Plan.Stages {
 		k := b.states[f.Head]

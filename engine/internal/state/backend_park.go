@@ -12,8 +12,9 @@ import (
 
 // parked is the state of a shard between a cut and its next Load.
 //
-// Most cuts leave a shard its partitions, and writing and loading their state would take seconds. So the
-// tasks stay in memory, and whoever wants one of the partitions first writes their checkpoint.
+// After most cuts a shard keeps its partitions, and writing and reloading their state would take seconds. So the tasks
+// stay in memory. If another shard or the follower wants one of the partitions, it first writes the tasks' checkpoint,
+// by calling the hold's yield.
 type parked struct {
 	once   sync.Once // the tasks are either resumed or given up
 	hold   *hold
@@ -43,7 +44,7 @@ func (b *Backend) Park() error {
 		for _, k := range p.states {
 			if checkpoints {
 				if err := k.checkpoint(func(*statestore.Task) map[int32]statestore.Position { return p.at }); err != nil {
-					logger.Debug("the next holder restores from an earlier checkpoint", "error", err) // and meets the error itself
+					logger.Debug("the next holder restores from an earlier checkpoint", "error", err) // a lasting error recurs there
 				}
 			}
 			k.release()
@@ -58,7 +59,7 @@ func (b *Backend) Park() error {
 	return err
 }
 
-// yield returns once the tasks have been given up or resumed.
+// yield checkpoints and releases the parked tasks, unless they have been resumed. It returns once either has happened.
 func (p *parked) yield() { p.once.Do(p.giveUp) }
 
 // unpark resumes the parked tasks, if they hold the state that Load would restore.

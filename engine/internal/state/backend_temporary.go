@@ -30,9 +30,9 @@ func (b *Backend) NewBag() *statestore.Bag {
 	})
 }
 
-// TemporaryBudget returns a budget for state that is built beside the worker's. The process does not count it among
-// its pipelines' shares, so it caches no more than options.state_memory, or the worker's share if that is less.
-// State that cannot spill may take the larger of the two.
+// TemporaryBudget returns a budget for state that is built next to the worker's state. The process does not count this
+// budget when it divides its memory among pipelines. So the budget caches no more than options.state_memory, or the
+// worker's share if that is less. State that cannot spill to disk may take the larger of the two.
 func (b *Backend) TemporaryBudget() *statestore.Budget {
 	_, share := b.Memory()
 	option := b.Plan.Graph.Options.StateMemory
@@ -41,8 +41,8 @@ func (b *Backend) TemporaryBudget() *statestore.Budget {
 	return budget
 }
 
-// NewTemporary returns a backend in a temporary directory, with a budget of its own and a store for one operator. Its
-// tasks have the same partitions as those of b.
+// NewTemporary returns a backend in a temporary directory, with its own budget and a store for one operator. It has the
+// same state partitions as b.
 func (b *Backend) NewTemporary(n *dsl.Node) *Backend {
 	o := b.Options
 	o.FS, o.Dir = unsyncedFS{b.FS}, b.TemporaryDir()
@@ -50,12 +50,13 @@ func (b *Backend) NewTemporary(n *dsl.Node) *Backend {
 	return &Backend{Options: o, Partitions: b.Partitions, only: n}
 }
 
-// Confine makes a backend that has a budget of its own keep to a part of it. No task may be running or hold changes.
+// Confine lowers the memory that a backend with its own budget may cache to bytes, and evicts the excess. No task may
+// be running or have uncommitted changes.
 func (b *Backend) Confine(bytes int64) error {
 	b.stores().budget.SetShare(bytes)
 	for _, k := range b.states {
 		for _, t := range k.tasks {
-			t.Commit() // what the last epoch has used can go too
+			t.Commit() // so that the rows which the last epoch has used can be evicted too
 			if err := t.Evict(); err != nil {
 				return err
 			}
@@ -64,12 +65,12 @@ func (b *Backend) Confine(bytes int64) error {
 	return nil
 }
 
-// Discard closes the stores of a backend whose directory is temporary, and removes that.
+// Discard closes the stores of a backend whose directory is temporary, and removes the directory.
 func (b *Backend) Discard() error { return errors.Join(b.Close(), b.FS.RemoveAll(b.Dir)) }
 
-// RemoveTemporary removes all temporary directories, also those that a crash has left. None of the
-// backend's may be in use. It does nothing while another backend has some, or unless the stores are open, since
-// their locks keep other processes out.
+// RemoveTemporary removes all temporary directories, including any that a crash has left. The backend must have
+// finished with its own. It does nothing while another backend has temporary directories. It also does nothing unless a
+// store is open, since only the stores' locks keep other processes out.
 func (b *Backend) RemoveTemporary() error {
 	s := b.stores()
 	s.mu.Lock()

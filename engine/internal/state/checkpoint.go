@@ -15,7 +15,7 @@ import (
 // flusher syncs small checkpoints in the background, so that tasks do not wait for the disk.
 type flusher struct {
 	store *statestore.Store
-	want  wait.Signal // a flush of everything written so far
+	want  wait.Signal // requests a flush of everything written so far
 	stop  chan struct{}
 	done  chan struct{} // closed at the first failure, or after stop
 	err   error         // set before done is closed
@@ -57,14 +57,15 @@ func (f *flusher) close() error {
 // A checkpoint is written in slices, one between every two epochs.
 const (
 	checkpointSlice = 4 << 20 // about 10 ms
-	// maxCheckpointLag limits how often that is doubled for a checkpoint that does not keep up.
+	// maxCheckpointLag limits how many times the slice is doubled for a checkpoint that does not keep up.
 	maxCheckpointLag = 6
 )
 
-// idleCheckpointEvery spaces the checkpoints while nothing commits. They only keep the last one from expiring.
+// idleCheckpointEvery is the interval of checkpoints while nothing commits. Their only purpose then is to keep the
+// stored checkpoint from expiring.
 const idleCheckpointEvery = 10 * time.Minute
 
-// These limit how long the checkpoint of large state waits.
+// These constants limit how long checkpointCanWait postpones the checkpoint of large state.
 const (
 	maxCheckpointWait = 10 * time.Minute
 	// maxTailFactor gives the longest tail, as a multiple of Options.CheckpointStateBytes. By default that
@@ -72,10 +73,10 @@ const (
 	maxTailFactor = 32
 )
 
-// ScheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch. They must be paused.
+// ScheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch. The tasks must be paused.
 //
-// Memory is no reason for one, since eviction writes what it must. A checkpoint only keeps the changelog's
-// tail short, so its slices grow if it is still running after an interval.
+// A lack of memory does not trigger a checkpoint, since eviction writes what it must. A checkpoint only keeps the
+// changelog's tail short, so its slices grow if it is still running after an interval.
 func (b *Backend) ScheduleCheckpoint() {
 	b.checkpointDue.Store(false)
 	every := b.Plan.CheckpointEvery()
@@ -153,8 +154,9 @@ func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) erro
 	return cmp.Or(b.states[n].store.flush.failed(), b.stores().Err())
 }
 
-// CheckpointAll writes a whole checkpoint of the last committed epoch, and has it flushed. No task may be
-// running or hold changes. Like an epoch that has nothing to commit, it takes the next number.
+// CheckpointAll writes a complete checkpoint of the last committed epoch, and requests a flush. No task may be running
+// or have uncommitted changes. The checkpoint gets the next epoch's number, as it does after an epoch that had nothing
+// to commit.
 func (b *Backend) CheckpointAll() error {
 	return b.checkpointAll(func(_ *keyedState, t *statestore.Task) map[int32]statestore.Position {
 		return b.checkpointPositions(t.Partitions(), b.Last.Number.Load()+1)
@@ -182,8 +184,9 @@ func (b *Backend) flushFailure() (err error) {
 	return err
 }
 
-// mayCheckpoint reports whether whole checkpoints are written. Until a loss of records has been committed,
-// state restored without them would seem to cover it.
+// mayCheckpoint reports whether complete checkpoints may be written. They may not while a loss of changelog records has
+// been accepted but not committed: a checkpoint of state that was restored without those records would seem to include
+// them.
 func (b *Backend) mayCheckpoint() bool {
 	return b.Plan.CheckpointEvery() > 0 && b.Last.Changelog.Renewed <= b.Last.Number.Load()
 }
@@ -209,8 +212,8 @@ func (k *keyedState) checkpoint(positions func(*statestore.Task) map[int32]state
 // checkpointPositions returns the changelog offsets just after a committed epoch. A restore
 // from there sees every later change.
 //
-// They and their time are those of this worker's own restore or commit. The log's end would not
-// do: a worker that wakes from a pause would skip what its successor has written.
+// The offsets and their time come from this worker's own restore or commit. The log's current end would be wrong: a
+// worker that wakes from a pause would skip what its successor has written.
 func (b *Backend) checkpointPositions(partitions []int32, epoch uint64) map[int32]statestore.Position {
 	positions := map[int32]statestore.Position{}
 	for _, part := range partitions {
@@ -219,8 +222,9 @@ func (b *Backend) checkpointPositions(partitions []int32, epoch uint64) map[int3
 	return positions
 }
 
-// setCommitMeta makes whatever a task writes to its disk next name the last commit. Eviction writes rows that are
-// newer than the checkpoint, and a log that lacks their commit would never overwrite them.
+// setCommitMeta makes a task store the ID of the last commit with its next write to disk. Eviction writes rows that are
+// newer than the checkpoint. If the log loses their commit, the changelog would never overwrite them, so a restore must
+// be able to detect that.
 func (b *Backend) setCommitMeta(t *statestore.Task) {
 	for _, part := range t.Partitions() {
 		t.SetMeta(part, b.Last.LastCommit(part).Bytes())
@@ -232,5 +236,5 @@ func commitOf(pos statestore.Position) committed.Commit {
 	if c, ok := committed.ParseCommit(pos.Meta); ok {
 		return c
 	}
-	return committed.Commit{Epoch: max(pos.Epoch, 1) - 1} // of an earlier release, which may have taken the next number
+	return committed.Commit{Epoch: max(pos.Epoch, 1) - 1} // an earlier release stored no commit, and may have used the next epoch's number
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Resume notes what the recovery scan of a take-over has shown, once the last epoch has been set to it.
+// Resume stores what the recovery scan of a take-over has found, and removes leftover temporary directories. Last must
+// already be set to the scan's epoch.
 func (b *Backend) Resume(found *committed.RecoveryScan) error {
 	b.stored, b.scannedEnds = found.Stored, b.Last.Changelog.Ends
 	return b.RemoveTemporary()
@@ -127,8 +128,8 @@ func (b *Backend) tailOf(k *keyedState, starts []int64) ([]statestore.Position, 
 	return from, nil
 }
 
-// emptyAt returns an offset from which a restore over nothing gives a node's state. It is above 0 if the
-// recovery scan has found the node without state, so that a new operator does not cost a whole restore.
+// emptyAt returns the changelog offset from which a restore into an empty store yields a node's state. It is above 0 if
+// the recovery scan has found no state of the node, so that a new operator does not cost a read of the whole changelog.
 func (b *Backend) emptyAt(n *dsl.Node, partition int32) int64 {
 	empty := b.stored != nil && !b.stored[b.Last.StableName(n)] || n == LedgerNode && !b.Last.HasLedgers
 	if !empty || int(partition) >= len(b.scannedEnds) {
@@ -145,7 +146,7 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 	}
 	x, epoch := b.Last.Changelog, b.Last.Number.Load()
 	if b.yield != nil && b.Last.Layout.Distributed() {
-		epoch += 2 // a standby knows the slowest shard's epoch only from shard 0, and the fastest may have written this
+		epoch += 2 // a standby knows only shard 0's epoch, and the fastest shard may have written this checkpoint
 	}
 	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, epoch, b.Last.History()) {
 		return pos, true
@@ -154,12 +155,14 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 	return pos, false
 }
 
-// usable reports whether a checkpoint is old enough and new enough to continue with the changelog
-// of an epoch. After the log was restored from a backup it can be too new, or of commits that the log has
-// lost and numbered again. An epoch that had nothing to commit checkpoints under the next number.
+// usable reports whether the changelog, as of the given epoch, can continue a checkpoint. The checkpoint must be newer
+// than the changelog's last renewal, and young enough that compaction has removed no tombstone after it. If the log was
+// restored from a backup, the checkpoint can also be too new, or hold commits that the log has lost and whose numbers
+// it has reused. Its number may be epoch+1, since an epoch that had nothing to commit checkpoints under the next
+// number.
 //
-// Its age does not matter if nothing was written after it, up to the partition's end: then it has
-// missed no tombstone. One offset cannot hold both a record and its commit marker.
+// The checkpoint's age does not matter if no record follows it in the partition, since it has then missed no tombstone.
+// With transactions that also holds if one offset follows: a record and its commit marker take two.
 func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent, epoch uint64, h committed.History) bool {
 	current := pos.Offset == end || pos.Offset == end-1 && !b.AtLeastOnce
 	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && h.Has(commitOf(pos)) && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// A batch takes a part of the budget that fits above the level at which eviction begins. maxBatchBytes
-	// spans several fetches of all partitions, so that the tasks have about the same work.
+	// batchesPerBudget keeps a batch small enough to fit between the level at which eviction begins and the memory
+	// limit. maxBatchBytes spans several fetches of all partitions, so that the tasks get about the same amount of
+	// work.
 	batchesPerBudget = 32
 	maxBatchBytes    = 64 << 20
 	// recordOverhead is what a record takes in memory besides its key and value, roughly.
@@ -20,8 +21,8 @@ const (
 
 // replayBatch collects changelog records, which all tasks then apply at once.
 //
-// A reader for each task would not do, since operators can divide the partitions differently. With one reader, no
-// task runs between two batches, so the reader can write a checkpoint or give up there.
+// Each task cannot have its own reader, since operators can divide the partitions among their tasks differently. With
+// one reader, no task runs between two batches, so the reader can write a checkpoint or stop there.
 type replayBatch struct {
 	limitBytes int
 	text       []byte // keys and values
@@ -41,7 +42,7 @@ type replayTask struct {
 	*statestore.Task
 	operator string
 	records  []int32  // indexes of replayBatch.records, ascending
-	keys     [][]byte // of the records that are restored next
+	keys     [][]byte // the keys of the records that are restored next, for the prefetch
 }
 
 func newReplayBatch(budget *statestore.Budget) *replayBatch {
@@ -49,7 +50,7 @@ func newReplayBatch(budget *statestore.Budget) *replayBatch {
 	return &replayBatch{limitBytes: int(min(limit/batchesPerBudget, maxBatchBytes))}
 }
 
-// addTasks returns the parts of an operator's tasks, in the same order.
+// addTasks adds an operator's tasks to the batch, and returns a replayTask for each, in the same order.
 func (b *replayBatch) addTasks(k *keyedState) []*replayTask {
 	first := len(b.tasks)
 	for _, t := range k.tasks {
@@ -66,8 +67,8 @@ func (b *replayBatch) add(t *replayTask, partition int32, key, value []byte) {
 	b.records = append(b.records, replayRecord{partition: partition, tombstone: value == nil, key: at, value: at + len(key), end: len(b.text)})
 }
 
-// apply restores the records and empties the batch. Then all tasks evict, also those that had no records. After an
-// error the tasks lack records, and must be released.
+// apply restores the records and empties the batch. Then all tasks evict, even if they had no records. After an error
+// the tasks lack records, and must be released.
 func (b *replayBatch) apply() error {
 	err := concurrently(b.tasks, b.restore)
 	b.text, b.records = b.text[:0], b.records[:0]

@@ -15,20 +15,20 @@ const (
 	// announcedOffsets is the size of a restore that takes long enough to be worth a log line.
 	announcedOffsets = 100_000
 	announceEvery    = 5 * time.Second
-	// restoreIntervals stretches the default interval of checkpoints during a restore. Results wait for such a
-	// checkpoint, but not for the one that follows the restore.
+	// restoreIntervals multiplies the default checkpoint interval during a restore. A checkpoint during the restore
+	// delays results, whereas the checkpoint after it does not.
 	restoreIntervals = 3
 )
 
-// restore applies changelog records to the checkpoints. It evicts as it goes, so that state of any
-// size passes through the budget to the disk, and leaves checkpoints, so that a crash loses little.
+// restore applies changelog records on top of the checkpoints. It evicts as it goes, so that state of any size can be
+// restored within the memory budget. It also writes checkpoints, so that a crash loses little work.
 //
 // Invariants:
 //
 //  1. An operator gets no record from before its own position. An old value could otherwise be
 //     evicted, and after a crash nothing would replace it.
-//  2. A checkpoint on the way keeps the time of the position that the restore began from, since
-//     compaction removes the tombstones ahead of it as if it had not moved.
+//  2. An intermediate checkpoint keeps the time of the position that the restore began from, since
+//     compaction removes the tombstones ahead of it as if the restore had not advanced.
 //  3. The batch is applied before a checkpoint, since next includes its records. No checkpoint follows a batch that failed.
 type restore struct {
 	backend *Backend
@@ -36,14 +36,14 @@ type restore struct {
 	batch   *replayBatch
 
 	unapplied int     // bytes read since the batch was last applied
-	next      []int64 // by partition, the offset after the last record; MaxInt64 for those of other shards
+	next      []int64 // by partition, the offset after the last record read; MaxInt64 for other shards' partitions
 }
 
 // restoredState is an operator's state during a restore.
 type restoredState struct {
 	*keyedState
 	parts []*replayTask         // by task
-	from  []statestore.Position // by partition; nil without a changelog
+	from  []statestore.Position // by partition, where the operator's tail begins; nil without a changelog
 }
 
 // newRestore loads the checkpoints of the partitions that the backend has just acquired.
@@ -79,7 +79,7 @@ func (r *restore) findTails(ctx context.Context) error {
 	return nil
 }
 
-// setCommitMeta is Backend.setCommitMeta for all tasks. Their checkpoints must have been checked.
+// setCommitMeta calls Backend.setCommitMeta for all tasks. findTails must have checked their checkpoints.
 func (r *restore) setCommitMeta() {
 	for _, k := range r.owners {
 		for _, t := range k.tasks {
@@ -146,7 +146,7 @@ func (r *restore) applyChangelog(ctx context.Context) error {
 		b.Logger.Info("state has been restored", "records", total, "took", time.Since(began))
 	}
 	if renew || total >= announcedOffsets {
-		b.lastCheckpoint = time.Time{} // or a crash would repeat the restore, or find an old checkpoint outdated
+		b.lastCheckpoint = time.Time{} // checkpoint soon, or a crash would repeat the restore or find the checkpoint expired
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (r *restore) left() (n int64) {
 	return n
 }
 
-// add adds a record to the batch, and applies the batch if it is full. Afterwards r.unapplied is then 0.
+// add adds a record to the batch, and applies the batch if it is full. r.unapplied is 0 afterwards only in that case.
 func (r *restore) add(partition int32, offset int64, key, value []byte) error {
 	name, err := statestore.Operator(key)
 	if err != nil {

@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	// standbyShare is the part of options.state_memory that a standby has on top of it. Sharing the budget would
-	// push out the rows of running shards, and more would take too long to write when it yields.
+	// standbyShare gives a standby its own memory budget, of 1/standbyShare of options.state_memory. Sharing the
+	// shards' budget would evict their rows, and a larger budget would take too long to write to disk when a shard
+	// needs the partitions.
 	standbyShare = 16
-	// roundEvery is how often a standby reads what is new. A take-over restores about as much.
+	// roundEvery is how often a standby reads new changelog records. A take-over must still restore about that much
+	// time's worth.
 	roundEvery = 250 * time.Millisecond
-	// A standby is warm once a round is as quick as warmRound, and until one is as slow as coldRound.
+	// A standby becomes warm when a round takes at most warmRound, and stays warm until a round takes coldRound.
 	warmRound, coldRound = 2 * time.Second, 30 * time.Second
-	// maxRevalidateInterval is the longest time between two reviews of a standby.
+	// maxRevalidateInterval is the longest time between two calls of revalidate.
 	maxRevalidateInterval = time.Minute
 )
 
@@ -36,16 +38,16 @@ func (e directoryError) Unwrap() error { return e.error }
 
 // standby is a restore that never ends. It reads the changelog in rounds, each up to the last stable offset.
 //
-// It runs no operator and decodes no value. A checkpoint is the sum of the records under one stable name, so it
-// does not matter which version has written them.
+// A standby runs no operator and decodes no value. A checkpoint is only the result of the records under one stable
+// name, so it does not matter which version of the pipeline has written them.
 //
-// Invariants, beside those of a restore:
+// Invariants, in addition to the invariants of type restore:
 //
 //  1. It skips no offset, so its checkpoints never seem to cover a loss that they do not.
 //  2. A checkpoint bears the number after an epoch that it was checked against. So any later renewal of the
 //     changelog discards it.
 //  3. It writes no checkpoint once it may have missed a tombstone.
-//  4. It reads the last commit after it has chosen a round's ends, so its disk names a commit that covers its rows.
+//  4. It reads the last commit after it has chosen a round's ends, so the commit ID on disk covers all stored rows.
 type standby struct {
 	*Backend
 	follower *follower
@@ -91,7 +93,7 @@ func canceled(ctx context.Context, err error) bool {
 	return ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 }
 
-// open takes the partitions, and keeps those of their checkpoints that the changelog continues.
+// open acquires the partitions, and wipes the checkpoints that the changelog does not continue.
 func (s *standby) open(ctx context.Context) (err error) {
 	if s.Cluster, err = s.Log.ClusterID(ctx); err != nil {
 		return err
@@ -123,14 +125,15 @@ func (s *standby) open(ctx context.Context) (err error) {
 	}
 	for at := range s.restore.positions {
 		if at.Fresh(time.Now(), s.Tombstones) != nil {
-			at.Time = s.Last.Changelog.At // it was kept because nothing follows it
+			at.Time = s.Last.Changelog.At // the expired checkpoint was kept because no record follows it
 		}
 	}
 	s.validated = time.Now()
 	return nil
 }
 
-// readEpoch learns the stable names, and what checkpoints are checked against.
+// readEpoch reads the last epoch's record, which has the stable names and the commits that checkpoints are checked
+// against.
 func (s *standby) readEpoch(ctx context.Context) error {
 	if err := s.epochs.Load(ctx, s.Last, s.ChangelogID); err != nil {
 		return err
@@ -138,7 +141,8 @@ func (s *standby) readEpoch(ctx context.Context) error {
 	return s.AdoptEpoch(false)
 }
 
-// checkEpoch is readEpoch for a standby that holds its partitions.
+// checkEpoch calls readEpoch for a standby that holds its partitions. It returns errOutdated if the new record
+// invalidates the state that the standby has built.
 func (s *standby) checkEpoch(ctx context.Context) error {
 	number, renewed := s.Last.Number.Load(), s.Last.Changelog.Renewed
 	var had []committed.Commit
@@ -165,7 +169,7 @@ func (s *standby) follow(ctx context.Context) error {
 		took := time.Since(began)
 		caughtUp := !warm && took <= warmRound
 		if caughtUp {
-			s.lastCheckpoint = time.Time{} // or a crash would repeat the catching up
+			s.lastCheckpoint = time.Time{} // checkpoint now, or a crash would repeat the catching up
 		}
 		if caughtUp || s.revalidationDue() {
 			if err := s.revalidate(ctx); err != nil {

@@ -18,7 +18,7 @@ type FollowOptions struct {
 	AtLeastOnce bool
 	// Want returns the partitions to keep warm, ascending, and a channel that closes when they may have changed.
 	Want func() ([]int32, <-chan struct{})
-	// Warm is called with the wanted partitions that are caught up, whenever those change.
+	// Warm is called with the wanted partitions that are caught up, whenever that set changes.
 	Warm func([]int32)
 }
 
@@ -29,12 +29,12 @@ type follower struct {
 	wake   wait.Signal
 
 	mu       sync.Mutex
-	caughtUp []int32 // guarded by mu; it outlasts a standby, so that a change of partitions cools no other
+	caughtUp []int32 // guarded by mu; outlives a standby, so that partitions stay warm when others are added or removed
 }
 
-// Follow applies the changelog's committed records of the wanted partitions to the state directory, and wipes
-// partitions that have long been unused. It yields to a backend that loads. It returns nil when ctx ends, and an
-// error only if the directory cannot be used.
+// Follow keeps the wanted partitions warm: it applies their committed changelog records to the state directory. It also
+// wipes partitions that have long been unused. It gives up a partition when a shard's backend needs it. Follow returns
+// nil when ctx ends, and an error only if the directory cannot be used.
 func (s *Stores) Follow(ctx context.Context, o FollowOptions) error {
 	if len(s.options.Plan.Stages) == 0 || s.options.Plan.CheckpointEvery() == 0 {
 		return reportAllWarm(ctx, o)
@@ -71,7 +71,8 @@ func (s *Stores) Follow(ctx context.Context, o FollowOptions) error {
 	}
 }
 
-// reportAllWarm is Follow for a pipeline without checkpoints, which no waiting would make warmer.
+// reportAllWarm replaces Follow for a pipeline without state or checkpoints. Nothing can be prepared for such a
+// pipeline, so all wanted partitions count as warm.
 func reportAllWarm(ctx context.Context, o FollowOptions) error {
 	var reported []int32
 	for {
@@ -88,7 +89,8 @@ func reportAllWarm(ctx context.Context, o FollowOptions) error {
 	}
 }
 
-// warm forgets the partitions that are no longer followed, and returns the others that are caught up or running.
+// warm returns the partitions that are caught up or that a shard is running. It first forgets the partitions that are
+// no longer followed.
 func (f *follower) warm(free, running []int32) []int32 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,7 +129,7 @@ func (f *follower) start(ctx context.Context, partitions []int32) *followLoop {
 	return s
 }
 
-// stop accepts a nil receiver.
+// stop ends the goroutine, and returns its error. The receiver may be nil.
 func (s *followLoop) stop() error {
 	if s == nil {
 		return nil

@@ -19,7 +19,7 @@ type StoresOptions struct {
 	Dir    string
 	Plan   *plan.Plan
 	Logger *slog.Logger
-	Budget *statestore.Budget // default one of options.state_memory
+	Budget *statestore.Budget // default a new budget of options.state_memory
 }
 
 // Stores is a worker's state directory and memory budget, which its shards and its follower share. It has a
@@ -28,7 +28,7 @@ type StoresOptions struct {
 // Invariants:
 //
 //  1. A state partition has at most one holder. Only the holder has tasks for it, in any store.
-//  2. A store is used only under a hold, and closed only while nobody else has one.
+//  2. A store is used only under a hold, and closed only while nobody else has a hold.
 type Stores struct {
 	options  StoresOptions
 	budget   *statestore.Budget
@@ -40,8 +40,8 @@ type Stores struct {
 	slots   []slot            // by state partition
 	changed chan struct{}     // closed at the next change of slots
 
-	temporaries    int               // directories named so far
-	temporaryUsers map[*Backend]bool // those whose directories may be in use
+	temporaries    int               // how many temporary directories have been named
+	temporaryUsers map[*Backend]bool // the backends whose temporary directories may be in use
 }
 
 // store is an operator's database.
@@ -65,8 +65,8 @@ func NewStores(o StoresOptions) *Stores {
 	return s
 }
 
-// Close flushes the checkpoints and closes the stores. One that is damaged is set aside. All backends must
-// be closed, and Follow must have returned. The stores can be used again afterwards.
+// Close flushes the checkpoints and closes the stores. A damaged store is set aside. All backends must be closed, and
+// Follow must have returned. The stores can be used again afterwards.
 func (s *Stores) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,8 @@ func (s *Stores) limit() int64 {
 	return limit
 }
 
-// memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
+// memTableBytes returns the size of a store's write buffers. A store has up to four of them, which the budget does not
+// count.
 func memTableBytes(p *plan.Plan, budget int64) uint64 {
 	budget = min(budget, p.Graph.Options.StateMemory)
 	return uint64(min(max(budget/64/int64(max(len(p.Stages), 1)), 512<<10), 8<<20))

@@ -14,9 +14,9 @@ type damages struct {
 	count   int
 }
 
-// SetDamagedAside lets go of the stores after cause, a statestore.ErrDamaged, so that the next take-over
-// reopens them and restores the damaged one from the changelog. It returns cause if that cannot help: the
-// stores that were restored must have been damaged too.
+// SetDamagedAside releases the stores after cause, a statestore.ErrDamaged, so that the next take-over reopens them and
+// restores the damaged store from the changelog. It returns cause if there have been more damages than stores since the
+// last commit: a restored store was then damaged again, and another restore cannot help.
 func (b *Backend) SetDamagedAside(cause error) error {
 	if commits := b.Progress.Commits.Load(); commits != b.damages.commits {
 		b.damages = damages{commits: commits}
@@ -28,8 +28,8 @@ func (b *Backend) SetDamagedAside(cause error) error {
 	return b.Close()
 }
 
-// Broken returns a channel that closes when the stores must be reopened, and then Err says why. A shard must
-// not wait for another without it, since that one may be waiting for the stores.
+// Broken returns a channel that is closed when the stores must be reopened; Err then returns the reason. A shard that
+// waits for another shard must also wait on this channel, since the other shard may be waiting for the stores.
 func (s *Stores) Broken() <-chan struct{} { return s.breakage.Load().happened }
 
 // breakage is the first reason to reopen the stores.
@@ -41,7 +41,7 @@ type breakage struct {
 
 func newBreakage() *breakage { return &breakage{happened: make(chan struct{})} }
 
-// setBroken makes the next hold reopen the stores. All holders must let go before that.
+// setBroken makes the next acquireHold reopen the stores. All current holders must release their holds before that.
 func (s *Stores) setBroken(cause error) {
 	b := s.breakage.Load()
 	b.once.Do(func() {
@@ -50,7 +50,8 @@ func (s *Stores) setBroken(cause error) {
 	})
 }
 
-// reopenIfDamaged returns err, unless it is about damage, which reopening the stores mends.
+// reopenIfDamaged marks the stores for reopening and returns nil if err reports damage, which reopening repairs. It
+// returns any other error unchanged.
 func (s *Stores) reopenIfDamaged(err error) error {
 	if !errors.Is(err, statestore.ErrDamaged) {
 		return err
@@ -59,7 +60,7 @@ func (s *Stores) reopenIfDamaged(err error) error {
 	return nil
 }
 
-// Err returns why all holders must let go, or nil.
+// Err returns why the stores must be reopened, or nil. After an error, all holders must release their holds.
 func (s *Stores) Err() error {
 	if b := s.breakage.Load(); wait.Ready(b.happened) {
 		return b.cause

@@ -32,8 +32,8 @@ func nameOfDir(dir string) string {
 	return escapedLetter.ReplaceAllStringFunc(dir, func(escaped string) string { return strings.ToUpper(escaped[1:]) })
 }
 
-// stateDir returns a node's directory in parent. It renames one that has the node's plain name,
-// as earlier versions left it.
+// stateDir returns a node's directory in parent. If an earlier release has left the directory under the node's
+// unescaped name, stateDir renames it.
 func stateDir(fsys vfs.FS, parent, node string) (string, error) {
 	name := stateDirName(node)
 	dir := path.Join(parent, name)

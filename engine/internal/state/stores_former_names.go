@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 )
 
-// formerDir holds a directory that is being removed, so that a crash leaves no part under its name. No node can
-// have this one.
+// formerDir is the name to which a store's directory is moved before it is removed, so that a crash leaves no partial
+// store under the real name. No node can have this name.
 const formerDir = ".former"
 
 // removeFormerStores removes the stores that the backend's operators have had under other stable names, unless

@@ -11,20 +11,21 @@ import (
 // hold is the right to have tasks for some state partitions.
 type hold struct {
 	partitions []int32
-	names      []string // of the stores that it uses; nil means all
-	// yield makes the holder let go, now or soon. It is nil for a shard that runs, which others wait for. It may be
-	// called several times, from any goroutine. Guarded by Stores.mu.
+	names      []string // the stable names of the stores that the holder uses; nil means all
+	// yield asks the holder to release the hold, now or soon. It is nil for a running shard, which others must wait
+	// for. It may be called several times, from any goroutine. Guarded by Stores.mu.
 	yield func()
 }
 
 // slot is what the stores know of a state partition.
 type slot struct {
 	holder  *hold
-	waiting int // shards that wait for it
-	unused  int // sweeps since it last had a holder
+	waiting int // how many shards are waiting for the partition
+	unused  int // how many sweeps have passed since the partition had a holder; see wipeUnused
 }
 
-// acquireHold waits until h has all of its partitions at once, in stores that are intact and have the identity.
+// acquireHold waits until h can get all of its partitions at once. If the stores are broken, or belong to a changelog
+// with another identity, it waits for all holders and closes the stores first.
 func (s *Stores) acquireHold(ctx context.Context, h *hold, identity statestore.Identity) error {
 	if h.yield == nil {
 		s.change(h, func(p *slot) { p.waiting++ })
@@ -46,7 +47,8 @@ func (s *Stores) acquireHold(ctx context.Context, h *hold, identity statestore.I
 	}
 }
 
-// tryAcquireHold takes h, or returns a channel to wait for and the functions that make its rivals yield.
+// tryAcquireHold gives h its partitions if they are free. Otherwise it returns a channel to wait on, and the yield
+// functions of the holders that are in the way.
 func (s *Stores) tryAcquireHold(h *hold, identity statestore.Identity) (yields []func(), changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,8 +78,8 @@ func (s *Stores) tryAcquireHold(h *hold, identity statestore.Identity) (yields [
 	return nil, nil, nil
 }
 
-// classifyPartitions returns the partitions that the follower can have, those that a shard runs, and a channel that closes
-// when that may have changed.
+// classifyPartitions returns the partitions that are free for the follower, the partitions that a shard is running, and
+// a channel that is closed when either may have changed.
 func (s *Stores) classifyPartitions(partitions []int32) (free, running []int32, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +100,7 @@ func (s *Stores) releaseHold(h *hold) { s.change(h, func(p *slot) { p.holder = n
 // setYield sets h.yield.
 func (s *Stores) setYield(h *hold, yield func()) { s.change(h, func(*slot) { h.yield = yield }) }
 
-// change changes the slots of a hold's partitions, and wakes those who wait.
+// change calls do on the slot of each of a hold's partitions, and wakes all waiting goroutines.
 func (s *Stores) change(h *hold, do func(*slot)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

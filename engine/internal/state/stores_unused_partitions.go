@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// The checkpoint of a partition that has left is kept for a while, since a rescale or a restart often brings it back.
+// The checkpoint of a partition that has moved to another worker is kept for a while, since a rescale or a restart
+// often brings the partition back.
 const (
 	sweepEvery = 30 * time.Minute
 	// sweepsToWipe is the number of sweeps in a row that must find a partition without a holder.
@@ -28,15 +29,16 @@ func (s *Stores) wipeUnused() error {
 	return nil
 }
 
-// holdUnused returns a hold of the partitions that are due, or nil. Sweeps do not count while the worker holds
-// nothing: it may only be unable to take over, and then needs all that it has.
+// holdUnused counts a sweep. It returns a hold on the partitions that are due to be wiped, or nil, and the open stores.
+// Sweeps do not count while the worker holds no partition at all: it may just be unable to take over, and will then
+// need all its checkpoints.
 func (s *Stores) holdUnused() (*hold, []*store) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.Err() != nil || !slices.ContainsFunc(s.slots, func(p slot) bool { return p.holder != nil }) {
 		return nil, nil
 	}
-	h := &hold{yield: func() {}} // it lets go soon anyway
+	h := &hold{yield: func() {}} // the sweep releases the hold soon anyway
 	for partition := range s.slots {
 		if p := &s.slots[partition]; p.holder == nil && p.waiting == 0 {
 			if p.unused++; p.unused == sweepsToWipe {
