@@ -1,8 +1,3 @@
-// Package codec decodes records and lines into columns and encodes them back. It holds the format
-// registry and the formats json, csv, debezium, lines and bytes, and knows no connector. Formats that need a
-// library are packages below this one.
-//
-// To add a format, register a Format from a new file.
 package codec
 
 import (

@@ -1,7 +1,3 @@
-// Package file implements the `file` source and sink, which read and write rows in text files.
-//
-// Containers, such as Parquet files, are read by package lake. Otherwise a source position is the offset of the next row plus the file's identity. The sink is staged: it
-// writes an epoch's rows to a side file, and copies them to the output once the epoch has committed.
 package file
 
 import (

@@ -1,9 +1,3 @@
-// Package mysql is the source mysql: it reads a table of MySQL or MariaDB, and then its changes from the binlog.
-// Package mysqlsink has the sink of the same name.
-//
-// The sources of one server are the members of a changefeed, which is read as package capture describes. The server
-// keeps nothing for them, so a crash needs no cleanup and a frozen worker does no harm. See position for how a session
-// resumes, and verdict.go for when it must not. For a source of many tables, begin with database.
 package mysql
 
 import (

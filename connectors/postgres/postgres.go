@@ -1,8 +1,3 @@
-// Package postgres is the source postgres: it reads a table's rows, and then its changes through logical
-// replication. Package pgsink has the sink of the same name.
-//
-// The sources of one database are the members of a changefeed, which is read as package capture describes, from one
-// replication slot. See position for how a session resumes, and verdict.go for when it must not.
 package postgres
 
 import (

@@ -1,7 +1,3 @@
-// Package topic implements the `topic` source and sink, which read and write the log.
-//
-// The source decodes raw record batches straight into columns; a split is a partition, and a
-// position is the next offset. The sink writes into the epoch's transaction.
 package topic
 
 //lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.

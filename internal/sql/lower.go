@@ -1,14 +1,3 @@
-// Package sql lowers a SELECT to the ordinary operators of a pipeline, which it calls the query's parts.
-//
-// It works in four passes:
-//
-//  1. The binder resolves names to numbered columns, and builds a tree of nodes. Subqueries become joins.
-//  2. push moves conditions towards the inputs, and orders the joins.
-//  3. require finds the columns that are read.
-//  4. The emitter turns each node into parts. Only this pass knows types, keys and event time: it asks the Host.
-//
-// What it emits is a storage format (ADR 43). No name and no order in a part with state may depend on an alias,
-// on the number of a column, or on the order of the select list.
 package sql
 
 import (

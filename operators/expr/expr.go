@@ -1,20 +1,3 @@
-// Package expr compiles the expressions of a pipeline and evaluates them over batches.
-//
-// The syntax and parser are expr-lang's. The types and semantics are described in
-// docs/reference/expressions.md: int64 and float64 compare exactly, `/` is float division, overflow
-// and bad casts are row errors, null propagates except through `== nil` and `!= nil`, and
-// and/or/not are three-valued.
-//
-// A Program is compiled once against a schema and is immutable. Each operator instance
-// creates its own Eval, which holds the scratch memory:
-//
-//	p, err := expr.Compile(`price * 2 > limit and kind == "click"`, schema, expr.Options{Deterministic: true})
-//	...
-//	ev := p.New()
-//	sel, rowErrs, err := ev.Filter(batch, sel)
-//
-// The package knows nothing of operators, pipelines or YAML. It does not evaluate aggregate
-// calls such as sum(price), but Calls finds them and CompileAround compiles what surrounds them.
 package expr
 
 import (

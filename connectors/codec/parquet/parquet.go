@@ -1,7 +1,3 @@
-// Package parquet implements the format `parquet`, a codec.Container.
-//
-// It takes the metadata's structures and some encoders from parquet-go, and handles pages itself: values
-// move between pages and columns in bulk, and no size that a file states is trusted.
 package parquet
 
 import (

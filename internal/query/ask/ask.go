@@ -1,8 +1,3 @@
-// Package ask answers queries. It finds out how to read a source, continues it with the operators of package
-// question or with a SELECT, runs that once, and sorts and encodes the rows. It writes nothing to the log.
-//
-//	plan, err := ask.Topic(ctx, ask.Query{Source: "clicks", By: []string{"path"}}, env)
-//	summary, err := plan.Run(ctx, ask.NewWriter(os.Stdout, "csv", false, nil))
 package ask
 
 import (

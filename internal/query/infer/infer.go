@@ -1,8 +1,3 @@
-// Package infer guesses how to read a file or a topic: its format, schema and event time.
-// It serves the commands create and eval, and queries; a running pipeline never guesses.
-//
-//	source, err := infer.File(ctx, "orders.csv")
-//	fmt.Print(source.YAML())
 package infer
 
 import (

@@ -1,8 +1,3 @@
-// Package aggfunc implements the aggregate functions: count, sum, percentile and so on.
-//
-// A Function is planned for its argument types. The Plan declares the state it needs
-// per group and creates an Accumulator, which adds rows, merges groups and emits
-// results. Windows, watermarks and expressions are left to the calling operator.
 package aggfunc
 
 import (

@@ -1,25 +1,3 @@
-// Package rowbuffer buffers rows in operator state until the watermark passes them. Rows releases them in
-// event-time order, Index serves interval joins, and Ranked keeps the top rows of windows.
-//
-//	Process    rows.Add(b)
-//	Watermark  rows.Release(t, func(b *columnar.Batch) error { ... })
-//	FlushEpoch     rows.Flush()
-//
-// One state key per row would cost six times as much, mostly for rows that are released in the epoch
-// in which they arrived. Instead, rows are kept in memory in panes of event time (see timeline). Those
-// that remain at the end of an epoch are written to state, one batch per pane and state partition.
-// Panes beyond the first few megabytes are then dropped from memory and reloaded when due.
-//
-// Only rows that exceed memory get a key each: a pane that is too large to sort (see externalSort), and the
-// rows of an Index or a Ranked under memory pressure (see keyedPanes and keyedRanks). Methods that
-// release rows return operators.ErrUnfinished when the epoch is full, and continue in the next call.
-//
-// Invariants:
-//
-//  1. Rows are released by event time, then source, partition and offset. Where rows
-//     have no position, as the results of windows, their values break ties.
-//  2. Between epochs, state holds every unreleased row and the progress of a partly
-//     released pane, so nothing is released twice when a restart resets the watermark.
 package rowbuffer
 
 import (
