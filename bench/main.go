@@ -1,20 +1,3 @@
-// Command bench benchmarks Millrace against a naive program that does the same work.
-//
-//	go run ./bench                      every scenario, a table, bench-result.json
-//	go run ./bench -quick               a smoke test
-//	go run ./bench -only filter_map     scenarios with this name prefix
-//	go run ./bench -rows 8000000        a larger input
-//	go run ./bench -against HEAD~1      in turns with another revision
-//
-// With -against 01e7e26 the scenarios avro, protobuf and parquet are compared with JSON there.
-//
-// It reports the whole process's CPU time per event, user and system, including the log. On a
-// shared machine that varies by a tenth where wall time varies by half. The sides run alternately,
-// and each ratio is the median over adjacent pairs.
-//
-// Inputs are written before measuring, exceed the caches, and have no duplicate rows, because a
-// branch predictor memorizes short loops. Both sides' outputs are compared on the naive program's
-// input, and all timed Millrace runs are compared with each other.
 package main
 
 import (

@@ -1,13 +1,3 @@
-// Package log embeds a Kafka-compatible broker in a Go program: a durable, partitioned log
-// that serves Kafka clients over the network and in-process.
-//
-//	node, err := log.Open(ctx, log.Options{DataDir: "data"})
-//	defer node.Close(ctx)
-//	go node.Serve(ctx, "localhost:9092")                     // clients of the network
-//	session := node.Session(log.SessionOptions{ClientID: "me"}) // and of this process
-//
-// A Node is one broker. Its metadata is always a raft group; a single node is a cluster of
-// one. The engine does not import this package: it reaches any log through log/client.
 package log
 
 import (

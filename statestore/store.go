@@ -1,21 +1,3 @@
-// Package statestore holds the keyed state of one pipeline on one worker. State is used
-// in open-addressing hash tables; its changes are captured per epoch, checkpointed to
-// Pebble and restored from the changelog.
-//
-// A Pebble access costs a microsecond or more, a table lookup ten nanoseconds. So the tables
-// hold all that fits, the changelog (one record per changed key and epoch) makes it durable, and
-// Pebble holds the rows that were evicted and shortens replay after a restart. Pebble runs
-// without a write-ahead log and may lose recent writes in a crash; replay starts at the
-// position it holds.
-//
-//	store, err := statestore.Open(statestore.Options{Dir: dir, Identity: id})
-//	task, err := store.Task([]int32{0, 1, 2, 3})
-//	err = task.Load()
-//	// task.Restore(...) for each changelog record from task.Position(p) on
-//	view := task.View("per_ad_minute") // what an operator gets as Context.State
-//
-// The package is independent of the log, transactions and operators: the engine writes
-// Changes to the changelog and calls Commit once the transaction has committed.
 package statestore
 
 import (

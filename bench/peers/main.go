@@ -1,5 +1,3 @@
-// Command peers runs Millrace beside Flink SQL, Kafka Streams, DuckDB, DBSP and Apache Kafka on the same
-// events, compares their results, and reports the processor time of each. See README.md.
 package main
 
 import (

@@ -1,7 +1,3 @@
-// Package client is a batch-oriented Kafka client. It provides leader discovery, raw
-// fetches with read_committed, idempotent and transactional producers, group membership
-// and topic creation. It works with any Cluster: the in-process log, another Millrace
-// node or Apache Kafka.
 package client
 
 import (

@@ -1,4 +1,3 @@
-// Package admincmd has the commands that manage a running cluster over Kafka's protocol.
 package admincmd
 
 import (

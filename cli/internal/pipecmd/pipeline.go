@@ -1,4 +1,3 @@
-// Package pipecmd has the commands that write, check and run pipelines.
 package pipecmd
 
 import (

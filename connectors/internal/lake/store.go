@@ -1,8 +1,3 @@
-// Package lake reads and writes rows as whole objects with names: those of an object store, or the files
-// of a directory. It is the source and sink `s3`, the sink `directory`, and `file` for containers.
-//
-// An object is written once. So the source remembers which objects it has read, and the sink names each
-// after its delivery, which makes a repeat harmless.
 package lake
 
 import (

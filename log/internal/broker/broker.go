@@ -1,16 +1,3 @@
-// Package broker implements the request handlers of the Kafka API. They authorize a request
-// and pass it to replica, group, txn or meta; package server owns the connections. The
-// broker keeps no durable state.
-//
-// Each API key has one file, which registers its handler, its versions and what each
-// version changed. The same handler serves connections (Serve) and this process (Do).
-//
-// # Locks
-//
-// Handlers run under no lock and read metadata from an immutable image. Four mutexes guard
-// one table each and are never held across I/O: fetchSessions.mu, firstBatches.mu,
-// topicTable.mu and errorLog.mu. Only the last nests: it is held while calling a
-// server.LogLimiter.
 package broker
 
 import (

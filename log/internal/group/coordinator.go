@@ -1,15 +1,3 @@
-// Package group implements the group coordinator: classic and consumer (KIP-848) groups,
-// their committed offsets, transactional commits and offset expiry; and share groups (KIP-932),
-// with the states that partition leaders save for them.
-//
-// Core is the state machine of one __consumer_offsets partition. The broker calls
-// Coordinator, which hosts the cores of the partitions that this node leads:
-//
-//	resp, err := c.Handle(ctx, meta, req)  // JoinGroup, OffsetCommit, ...
-//	err := c.WriteMarker(ctx, epoch, m)    // a transaction that committed offsets ends
-//	all, err := c.Snapshot(ctx)            // every group with its offsets, for metrics
-//
-// The package does not know log end offsets, so it cannot compute consumer lag.
 package group
 
 import (

@@ -1,9 +1,3 @@
-// Package meta defines the cluster's metadata: topics, partitions and their leaders, brokers
-// and configs. Partition data, groups and transactions have their own logs.
-//
-// Readers use an Image, an immutable view at one log index. Changes go through the Controller,
-// a pure state machine that turns requests into records. The package has no disk, network or
-// clock: quorum replicates the records, raftlog stores them, and host runs all three on a node.
 package meta
 
 import (

@@ -1,18 +1,3 @@
-// Package storage stores partition logs durably in one data directory. It appends, reads,
-// syncs, recovers, compacts and deletes segments of record batches, which it keeps as
-// received. Package segment has the file formats, package journal the write-ahead log.
-//
-// It tracks offsets, leader epochs, producers and transactions. It knows nothing of
-// other nodes or topic names, and callers supply the high watermark (see Replica).
-//
-//	disk, err := storage.Open(storage.Options{FS: vfs.OS(), Dir: dir, Fatal: fail})
-//	l, err := disk.OpenLog(topicID, 0, storage.Config{})
-//	t, err := l.Append(batch, storage.AppendOptions{LeaderEpoch: 4}) // never waits for the disk
-//	err = l.WaitDurable(ctx, t.LastOffset+1)
-//	data, err := l.Read(t.BaseOffset, 1<<20, l.Durable())
-//	err = disk.Close(brokerEpoch)
-//
-// The formats are described in docs/internals/storage-format.md.
 package storage
 
 import (

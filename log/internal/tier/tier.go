@@ -1,25 +1,3 @@
-// Package tier keeps the older records of partitions in an object store (KIP-405). It uploads,
-// reads and deletes objects; package replica evicts local records and routes reads here.
-//
-// The local log and its replication know nothing of the tier, which is an older stretch of offsets
-// in front of them. The metadata has one meta.TierState per partition. Each object's name points to
-// its predecessor, so that state and one listing give the exact Chain, without a manifest or a
-// conditional write.
-//
-//  1. Only offsets below the last stable offset are uploaded, with all checksums verified.
-//  2. An object counts once the controller has committed it, in the current leader epoch,
-//  3. and only if it begins at the state's End. The leader learns that from its metadata.
-//  4. Local records are evicted only below the committed End.
-//  5. Readers follow the chain. They never choose an object by its offsets alone.
-//  6. A leader whose log ends below End restarts it there before it serves.
-//  7. After an unclean election, so does one whose log differs from the tier.
-//  8. Objects are deleted only below a committed Start, some time later, and if no backup needs them.
-//  9. Only an offset below Start is out of range.
-//  10. A log that restarts above offset 0 inherits the state of its producers.
-//  11. Only one of a cluster and its copies writes and deletes; see ownership.
-//
-// docs/internals/tiered-storage.md has the format. Backups use the same objects; see attempt, and
-// docs/internals/backups.md.
 package tier
 
 import (
