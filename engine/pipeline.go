@@ -152,7 +152,7 @@ func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
 // by a run with these options. It reads the changelog only if the options ask for a rebuild.
 func MixedState(ctx context.Context, o Options) ([]string, error) {
 	o.complete(ctx)
-	return upgrade.Mixed(ctx, o.newPipeline().shard, o.State)
+	return upgrade.OperatorsWithMixedState(ctx, o.newPipeline().shard, o.State)
 }
 
 func (o *Options) setDefaults() {

@@ -127,7 +127,7 @@ func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) er
 	if err := s.OpenSources(); err != nil {
 		return err
 	}
-	if err := s.CheckGuest(ctx, upgrade.SweptTopics(s.Plan)); err != nil {
+	if err := s.CheckForCommand(ctx, upgrade.SweptTopics(s.Plan)); err != nil {
 		return err
 	}
 	last, err := checkWorkers(ctx, s)

@@ -126,7 +126,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	switch broken, layoutBroken := errors.AsType[*committed.BrokenLayout](err); {
 	case layoutBroken:
 		r.group.observeLayout(broken.Layout)
-		now, err := r.AfterBrokenLayout(ctx, broken, upgrade.Resumes(r.policy))
+		now, err := r.AfterBrokenLayout(ctx, broken, upgrade.ResumePolicyOf(r.policy))
 		r.group.observeLayout(now)
 		return err
 	case errors.Is(err, committed.ErrNoShare):

@@ -127,9 +127,9 @@ func (w *batchWrite) forward() error {
 			f.expired(rec.TimestampMs)
 		}
 		switch {
-		case w.tags && (rec.Value == nil || w.batch.EventTime == nil): // the record has no event time
+		case w.hasHeaders && (rec.Value == nil || w.batch.EventTime == nil): // the record has no event time
 			w.addHeader(rec.TimestampMs * 1000)
-		case w.tags:
+		case w.hasHeaders:
 			w.addHeader(w.batch.EventTime[row])
 		}
 		c.rows[c.n] = row

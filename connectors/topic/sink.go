@@ -120,7 +120,7 @@ type batchWrite struct {
 	batch        *columnar.Batch
 	out          connectors.LogWriter
 	takesHeaders bool        // out does
-	tags         bool        // the records carry the watermark
+	hasHeaders   bool        // the records carry the watermark
 	versions     bool        // see sinkwatermark.Versions
 	nulls        nullEncoder // the encoder, if it is one
 	rowError     func(row int32, err error)
@@ -180,9 +180,9 @@ func (w *batchWrite) encode(row int32) (err error) {
 		w.borrows = w.borrows || len(m.Headers) > len(w.untraced)
 	}
 	switch {
-	case w.tags && b.EventTime != nil:
+	case w.hasHeaders && b.EventTime != nil:
 		w.addHeader(b.EventTime[row])
-	case w.tags:
+	case w.hasHeaders:
 		w.addHeader(w.watermarks.tag.Watermark)
 	}
 	c.rows[c.n] = row

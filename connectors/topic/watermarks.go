@@ -59,12 +59,12 @@ func (w *batchWrite) beginHeaders(now time.Time) {
 	if t == nil {
 		return
 	}
-	t.tag, w.tags = t.next(w.forwarding.keepsApart(w.partitions))
+	t.tag, w.hasHeaders = t.next(w.forwarding.keepsApart(w.partitions))
 	isTable := t.tag.Order.Flags&sinkwatermark.Table != 0
 	w.versions = t.tag.Order.Flags&sinkwatermark.Versions != 0
-	w.tags = w.tags && (isTable || w.batch.EventTime != nil)
+	w.hasHeaders = w.hasHeaders && (isTable || w.batch.EventTime != nil)
 	// The reader of a table that compaction overtakes has lost versions anyway.
-	t.everyRecord = w.tags && !isTable && w.takesHeaders && w.config.isCompacted(w.topic, now)
+	t.everyRecord = w.hasHeaders && !isTable && w.takesHeaders && w.config.isCompacted(w.topic, now)
 }
 
 // addHeader gives the chunk's next record its tag. Compaction can remove the first record of a batch, so there all carry one.
@@ -85,7 +85,7 @@ func (w *batchWrite) addHeader(eventTime int64) {
 // dropHeader makes room in a record that is too large, and reports whether the record had a tag among its headers.
 func (w *batchWrite) dropHeader(m *client.Message) bool {
 	last := len(m.Headers) - 1
-	if !w.tags || last < 0 || !bytes.Equal(m.Headers[last].Key, watermarkHeader) {
+	if !w.hasHeaders || last < 0 || !bytes.Equal(m.Headers[last].Key, watermarkHeader) {
 		return false
 	}
 	m.Headers = m.Headers[:last]

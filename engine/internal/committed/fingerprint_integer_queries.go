@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// TookIntegers reports whether the last epoch may have computed a query by the rule of dsl.Graph.WithIntegerQueries.
-func (c *Epoch) TookIntegers(query *dsl.Node) bool {
+// UsedIntegerRule reports whether the last epoch may have computed a query by the rule of dsl.Graph.WithIntegerQueries.
+func (c *Epoch) UsedIntegerRule(query *dsl.Node) bool {
 	was := c.loaded.Fingerprints
 	if was == nil { // the pipeline has never run, or only with a release without SQL
 		return false

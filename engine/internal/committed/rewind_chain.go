@@ -180,9 +180,9 @@ func (s *RecoveryScan) hasReached(r ChainRewind) bool {
 	return false
 }
 
-// NoteEarlierOutputs makes the first epoch record which of the sinks' topics already have records. ends holds the end
+// RecordEarlierOutputs makes the first epoch record which of the sinks' topics already have records. ends holds the end
 // offsets of each topic.
-func (c *Epoch) NoteEarlierOutputs(ends map[string][]int64) {
+func (c *Epoch) RecordEarlierOutputs(ends map[string][]int64) {
 	var topics []string
 	for _, topic := range slices.Sorted(maps.Keys(ends)) {
 		if slices.ContainsFunc(ends[topic], func(end int64) bool { return end > 0 }) {

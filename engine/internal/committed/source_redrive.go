@@ -27,8 +27,8 @@ func (c *Epoch) recordRebuild(n *dsl.Node) {
 
 const missesKind = "missed"
 
-// NoteMisses writes which rows an operator lacks after a rebuild. The same epoch must record that rebuild.
-func (c *Epoch) NoteMisses(w Writer, n *dsl.Node, m redrive.Misses) error {
+// WriteMisses writes which rows an operator lacks after a rebuild. The same epoch must record that rebuild.
+func (c *Epoch) WriteMisses(w Writer, n *dsl.Node, m redrive.Misses) error {
 	if !c.plan.HasDeadLetters() {
 		return nil
 	}
@@ -58,8 +58,8 @@ func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
 	return c, nil
 }
 
-// TakenBefore returns the epoch before which all rows that shards have sent each other have been processed.
-func (l *Log) TakenBefore(ctx context.Context) (uint64, error) {
+// ProcessedBefore returns the epoch before which all rows that shards have sent each other have been processed.
+func (l *Log) ProcessedBefore(ctx context.Context) (uint64, error) {
 	recorded, err := l.readSplits(ctx)
 	if err != nil || !recorded.Layout.Distributed() {
 		return math.MaxUint64, err

@@ -58,7 +58,7 @@ func HoldBack(t *operators.Timing, written int64) int64 {
 // expire accepts any event time, and for it EmittedBy returns the watermark. For an operator that reads the clock, it
 // returns the clock's time.
 func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
-	if plan.Forgets(n) {
+	if plan.DropsFinalWindows(n) {
 		return c.EmittedByWindows(n)
 	}
 	at, known = c.emitted[c.StableName(n)]
@@ -93,7 +93,7 @@ func (c *Epoch) HasForgotten(n *dsl.Node) bool {
 // recordForgottenWindows sets what HasForgotten reports for an operator whose state a backfill has just computed.
 func (c *Epoch) recordForgottenWindows(n *dsl.Node) {
 	as := c.StableName(n)
-	if plan.Forgets(n) {
+	if plan.DropsFinalWindows(n) {
 		c.emitted = merged(c.emitted, map[string]int64{as: columnar.MinTime})
 	} else if c.HasForgotten(n) {
 		delete(c.emitted, as)
@@ -114,7 +114,7 @@ func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 			was = columnar.MinTime
 		}
 		switch {
-		case plan.Forgets(n):
+		case plan.DropsFinalWindows(n):
 			emitted[as] = columnar.MinTime
 		case n.Op.Timing != nil:
 			emitted[as] = emittedUntil(n.Op.Timing, watermark, was)

@@ -32,7 +32,7 @@ func New(g *dsl.Graph, rebuild []string, all bool, env func(*dsl.Node) connector
 			continue
 		}
 		if n == source {
-			shared[n] = &dbcopy.Copy{OnlySQL: true, Rebuild: Rebuilt(n, rebuild, all), Origin: dbcopy.OriginOf(n.Source), OriginEnv: env(n)}
+			shared[n] = &dbcopy.Copy{OnlySQL: true, Rebuild: TablesToRebuild(n, rebuild, all), Origin: dbcopy.OriginOf(n.Source), OriginEnv: env(n)}
 		}
 		l := &dbcopy.Link{Copy: shared[source], ErrorsRead: n.OnError.Action != dsl.Fail, Logger: env(n).Logger}
 		if n.Kind == dsl.Sink {
@@ -58,9 +58,9 @@ func SourceOf(n *dsl.Node) *dsl.Node {
 	return n
 }
 
-// Rebuilt returns the tables of a source that --rebuild-state names, as for dbcopy.Copy.Rebuild: "" stands for all
+// TablesToRebuild returns the tables of a source that --rebuild-state names, as for dbcopy.Copy.Rebuild: "" stands for all
 // tables. The arguments rebuild and all are as for New.
-func Rebuilt(source *dsl.Node, rebuild []string, all bool) (tables []string) {
+func TablesToRebuild(source *dsl.Node, rebuild []string, all bool) (tables []string) {
 	for _, name := range rebuild {
 		if table, ok := strings.CutPrefix(name, source.Name+"."); ok && table != "" {
 			tables = append(tables, table)

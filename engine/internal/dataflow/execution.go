@@ -283,7 +283,9 @@ func (ex *Execution) MeasureState() {
 }
 
 // WatermarkAt returns the event time before which no row will reach a node.
-func (ex *Execution) WatermarkAt(n *dsl.Node) int64 { return monitor.Holding(ex.build.watermarks[n]) }
+func (ex *Execution) WatermarkAt(n *dsl.Node) int64 {
+	return monitor.LeastOpenWatermark(ex.build.watermarks[n])
+}
 
 // EndSpans ends the spans of the open epoch. The execution must have stopped.
 func (ex *Execution) EndSpans() {
@@ -295,9 +297,9 @@ func (ex *Execution) EndSpans() {
 	}
 }
 
-// Bound prepares a backfill or a rewind's replay, which must end where an earlier execution has been. final returns the least watermark
+// PrepareBackfill prepares a backfill or a rewind's replay, which must end where an earlier execution has been. final returns the least watermark
 // with which a split ends, and whether the split then sends MaxTime. limit returns the highest watermark that an operator gets.
-func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
+func (ex *Execution) PrepareBackfill(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
 	ex.build.env.Unread = nil
 	for _, s := range ex.splits {
 		watermark, release := final(s.node, s.split.ID)

@@ -88,9 +88,9 @@ func (l *Link) recordBarrier(b *exchange.Barrier) {
 	}
 }
 
-// Slack returns how long watermarks can follow the clock before a result is due in this shard, at most longest. It is called
+// UntilResultDue returns how long watermarks can follow the clock before a result is due in this shard, at most longest. It is called
 // after Barrier, while the tasks are paused.
-func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
+func (l *Link) UntilResultDue(acks *Acks, longest time.Duration) time.Duration {
 	slack := longest.Microseconds()
 	for n, st := range l.build.stages {
 		if slices.ContainsFunc(st.tasks, (*task).awaitsRequest) {

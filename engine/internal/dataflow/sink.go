@@ -191,7 +191,7 @@ func (s *sinkInput) rowsToWrite(b *columnar.Batch) (*columnar.Batch, error) {
 		return b.Select(nil), nil
 	case s.marksProvisional():
 		s.hashes = slices.Grow(s.hashes[:0], b.Rows)[:b.Rows]
-		return s.streamLedger.FilterAndTag(b, s.hashes)
+		return s.streamLedger.FilterWithHashes(b, s.hashes)
 	case s.streamLedger != nil:
 		return s.streamLedger.Filter(b)
 	case s.holdsTable:

@@ -44,9 +44,9 @@ func (b *Builder) FlushSideChains() error {
 	return nil
 }
 
-// Carry sets the watermark header of the batches that the side chain writes to a topic. The caller's epochs must write nothing
+// SetWatermarkHeader sets the watermark header of the batches that the side chain writes to a topic. The caller's epochs must write nothing
 // else to that topic, since a record batch has one header for all its rows.
-func (c *SideChain) Carry(header sinkwatermark.HeaderValue) {
+func (c *SideChain) SetWatermarkHeader(header sinkwatermark.HeaderValue) {
 	if sink, able := c.sink.log.(connector.WatermarkSink); able {
 		sink.CarryWatermark(func(bool) (sinkwatermark.HeaderValue, bool) { return header, true })
 	}

@@ -155,7 +155,9 @@ func (w *sinkWatermark) local(of func(*chain) int64) int64 {
 	return eventtime.Shift(least, w.template.Order.OutOfOrder)
 }
 
-func (c *chain) currentWatermark() int64 { return monitor.Holding([]*monitor.Gauge{c.watermarkGauge}) }
+func (c *chain) currentWatermark() int64 {
+	return monitor.LeastOpenWatermark([]*monitor.Gauge{c.watermarkGauge})
+}
 
 // barrierWatermark returns the chain's watermark at its last barrier, which is what an epoch can commit. A split continues to
 // read meanwhile, but an abort would undo that.

@@ -94,7 +94,7 @@ func (s *splitTask) followArrival() error {
 	}
 	now := s.assigner.arrival.now()
 	if c := s.assigner.arrival; c != nil {
-		c.progress.NoteArrivalTime(s.node, time.UnixMicro(now))
+		c.progress.WarnIfArrivalTimeAhead(s.node, time.UnixMicro(now))
 	}
 	if s.ended.Load() || s.paused() || s.assigner.stamper.Repeats() {
 		return nil

@@ -70,7 +70,7 @@ func (b *Builder) openClock(t *task) error {
 	if c.reader, _ = t.op.(operators.ClockReader); c.reader == nil {
 		return fmt.Errorf("operator %s: its plan sets ReadsClock, but the operator type %s does not implement operators.ClockReader", t.node.Name, t.node.Verb)
 	}
-	c.met = b.env.Plan.MetBy(t.node)
+	c.met = b.env.Plan.HopsMeetingClockFilter(t.node)
 	c.metSources = plan.SourcesBehind(c.met)
 	if at, known := b.env.Emitted(t.node); known {
 		return t.setClock(at)

@@ -246,8 +246,8 @@ func (t *task) reached() Reached {
 	return r
 }
 
-// Finish prepares an execution to read nothing, and to take the steps that its operators have left.
-func (ex *Execution) Finish(unfinished map[*dsl.Node]Reached) {
+// FinishSteps prepares an execution to read nothing, and to take the steps that its operators have left.
+func (ex *Execution) FinishSteps(unfinished map[*dsl.Node]Reached) {
 	ex.StopReading()
 	for _, t := range ex.tasks {
 		r, ok := unfinished[t.node]

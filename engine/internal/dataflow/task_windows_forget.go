@@ -46,7 +46,7 @@ func (b *Builder) newByWindow(n *dsl.Node) *byWindow {
 	w := &byWindow{timeOf: plan.KeyTime(n), spared: columnar.MinTime, forgotten: columnar.MinTime}
 	// In a backfill rows come from scans, which no watermark orders. A silent table (plan.Plan.Silent) has yet to emit its
 	// rows.
-	w.forgets = plan.Forgets(n) && b.env.Plan.Pipeline == nil && len(b.env.Plan.Silent) == 0
+	w.forgets = plan.DropsFinalWindows(n) && b.env.Plan.Pipeline == nil && len(b.env.Plan.Silent) == 0
 	if b.env.Spared != nil {
 		if s, has := b.env.Spared(n); has {
 			w.spared = plan.WindowStart(n, s.Before())

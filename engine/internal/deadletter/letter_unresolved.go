@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Standing calls do for each dead letter of a pipeline that is unresolved: its record has neither been redriven since,
+// Unresolved calls do for each dead letter of a pipeline that is unresolved: its record has neither been redriven since,
 // nor been read again after a rewind.
-func Standing(ctx context.Context, c *client.Client, p *plan.Plan, env func(*dsl.Node) connectors.Env, rereads redrive.Rereads, do func(*Letter)) error {
+func Unresolved(ctx context.Context, c *client.Client, p *plan.Plan, env func(*dsl.Node) connectors.Env, rereads redrive.Rereads, do func(*Letter)) error {
 	own, err := NewStamp(ctx, c, p, "")
 	if err != nil {
 		return err

@@ -95,7 +95,7 @@ func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 // followExchange corrects the outcomes of a distributed pipeline. A row that goes to another shard is processed an epoch
 // after its outcome was committed, so only a new letter shows that the row has failed there.
 func (r *Replay) followExchange(ctx context.Context, all []redrive.Outcome) error {
-	taken, err := r.options.Log.TakenBefore(ctx)
+	taken, err := r.options.Log.ProcessedBefore(ctx)
 	if err != nil {
 		return err
 	}

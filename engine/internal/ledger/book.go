@@ -57,9 +57,9 @@ func Open(v *statestore.View) (*Book, error) {
 // end-of-input flush that has committed anything.
 func (b *Book) BeginEndFlush(number uint64) { b.endFlush = number }
 
-// KeepTags makes the entries keep the number of the open end-of-input flush. It is called once the flush has needed a
+// KeepFlushNumbers makes the entries keep the number of the open end-of-input flush. It is called once the flush has needed a
 // second epoch, since clearing the numbers would then rewrite every entry.
-func (b *Book) KeepTags() { b.keepTags = true }
+func (b *Book) KeepFlushNumbers() { b.keepTags = true }
 
 // DropUnopened deletes the ledgers that Stream and Table have not returned, because their sinks are gone.
 func (b *Book) DropUnopened() {

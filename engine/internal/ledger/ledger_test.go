@@ -63,7 +63,7 @@ func reconcile(t *testing.T, task *statestore.Task, book *Book, step func() (don
 		if n := commit(t, task); done {
 			return cmp.Or(records, n)
 		}
-		book.KeepTags()
+		book.KeepFlushNumbers()
 		records = -1
 	}
 }

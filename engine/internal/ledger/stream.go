@@ -42,13 +42,15 @@ func (b *Book) Stream(name string) *Stream {
 }
 
 // Filter returns b without the rows that the sink already has.
-func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) { return s.FilterAndTag(b, nil) }
+func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
+	return s.FilterWithHashes(b, nil)
+}
 
 // Flushing reports whether rows are provisional.
 func (s *Stream) Flushing() bool { return s.book.endFlush != 0 }
 
-// FilterAndTag is like Filter. Unless hashes is nil, it also stores there the hash of each row that stays, by row number.
-func (s *Stream) FilterAndTag(b *columnar.Batch, hashes []uint64) (*columnar.Batch, error) {
+// FilterWithHashes is like Filter. Unless hashes is nil, it also stores there the hash of each row that stays, by row number.
+func (s *Stream) FilterWithHashes(b *columnar.Batch, hashes []uint64) (*columnar.Batch, error) {
 	if !s.active() {
 		return b, nil
 	}

@@ -164,7 +164,7 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 	}
 	p.rest, p.resumed = nil, false
 	if !changed(acks) && (b.Flags|heard.Any)&moreEpochsFlags == 0 && !acks.Sweeping && !acks.Waiting && !c.Pausing {
-		p.rest = &rest{b.Flags, heard.Any, link.Slack(acks, p.longestRest())}
+		p.rest = &rest{b.Flags, heard.Any, link.UntilResultDue(acks, p.longestRest())}
 	}
 	p.next = &committed.Lockstep{Offsets: p.next.Offsets, Fronts: heard.Fronts, Balance: link.Balance(), Draining: p.draining, Quiet: quiet}
 	if p.Last.Lockstep != nil { // otherwise this is the layout's first epoch, which has had no input

@@ -337,16 +337,16 @@ func (w *worker) Losses() (all []Loss, revision int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.entries {
-		if e.Kind != LossLateKept && !Passed(e.Loss, time.Now()) {
+		if e.Kind != LossLateKept && !ClockLossExpired(e.Loss, time.Now()) {
 			all = append(all, e.Loss)
 		}
 	}
 	return SumLosses(all), b.revision
 }
 
-// NameLosses logs the losses that have not been logged yet. A bounded run logs the losses of its epochs only here, at
+// LogRemainingLosses logs the losses that have not been logged yet. A bounded run logs the losses of its epochs only here, at
 // its end.
-func (w *worker) NameLosses() {
+func (w *worker) LogRemainingLosses() {
 	w.losses.mu.Lock()
 	defer w.losses.mu.Unlock()
 	w.logNewLosses()

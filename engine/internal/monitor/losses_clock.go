@@ -16,9 +16,9 @@ const (
 	clockExpiry  = 3 * clockRenewal
 )
 
-// NoteArrivalTime records a LossClock, and warns, if the time of arrival that a source gives its rows is more than
+// WarnIfArrivalTimeAhead records a LossClock, and warns, if the time of arrival that a source gives its rows is more than
 // ClockTolerance ahead of the machine's clock.
-func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
+func (w *worker) WarnIfArrivalTimeAhead(source *dsl.Node, at time.Time) {
 	now := time.Now()
 	ahead := at.Sub(now)
 	if ahead <= ClockTolerance {
@@ -31,7 +31,7 @@ func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
 	if last != nil && now.Sub(last.Last) < clockRenewal {
 		return
 	}
-	begins := last == nil || Passed(last.Loss, now)
+	begins := last == nil || ClockLossExpired(last.Loss, now)
 	if begins {
 		delete(b.entries, key)
 	}
@@ -45,5 +45,7 @@ func (w *worker) NoteArrivalTime(source *dsl.Node, at time.Time) {
 	}
 }
 
-// Passed reports whether a loss is a LossClock that has expired, because no worker has renewed it.
-func Passed(l Loss, now time.Time) bool { return l.Kind == LossClock && now.Sub(l.Last) > clockExpiry }
+// ClockLossExpired reports whether a loss is a LossClock that has expired, because no worker has renewed it.
+func ClockLossExpired(l Loss, now time.Time) bool {
+	return l.Kind == LossClock && now.Sub(l.Last) > clockExpiry
+}

@@ -203,7 +203,7 @@ func (p *Progress) Track(positions func(source *dsl.Node) map[connectors.Split]l
 // Returned is called when the worker's run returns err. It logs the remaining losses, and sets the worker's final
 // status.
 func (p *Progress) Returned(err error) {
-	p.NameLosses()
+	p.LogRemainingLosses()
 	p.Shard(0).Life.Set(p.Outcome(err))
 }
 

@@ -20,8 +20,8 @@ type worker struct {
 
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed
-	// FrontChanges counts how often the WatermarkStatus of any shard has changed.
-	FrontChanges atomic.Int64
+	// WatermarkStatusChanges counts how often the WatermarkStatus of any shard has changed.
+	WatermarkStatusChanges atomic.Int64
 	// Suspended, if set before the first Snapshot, supplies Stats.Suspended.
 	Suspended func() []SuspendedTable
 

@@ -30,8 +30,8 @@ func (g *Gauge) Set(t int64) {
 	}
 }
 
-// Holding returns the lowest watermark of the chains that have not reached MaxTime, or MaxTime.
-func Holding(gauges []*Gauge) int64 {
+// LeastOpenWatermark returns the lowest watermark of the chains that have not reached MaxTime, or MaxTime.
+func LeastOpenWatermark(gauges []*Gauge) int64 {
 	least := columnar.MaxTime
 	for _, g := range gauges {
 		if !g.released.Load() {
@@ -48,5 +48,5 @@ func leastWatermark(gauges []*Gauge) time.Time {
 	for _, g := range gauges {
 		reached = max(reached, g.at.Load())
 	}
-	return eventtime.Time(min(Holding(gauges), reached))
+	return eventtime.Time(min(LeastOpenWatermark(gauges), reached))
 }

@@ -79,7 +79,7 @@ func (p *Progress) SetWatermarkStatus(f WatermarkStatus) {
 	}
 	if !slices.Equal(f.Needs, was.Needs) || !maps.Equal(f.Sources, was.Sources) || !maps.Equal(f.Transactions, was.Transactions) || !maps.Equal(f.Clocks, was.Clocks) {
 		p.watermarkStatus.Store(&f)
-		p.FrontChanges.Add(1)
+		p.WatermarkStatusChanges.Add(1)
 	}
 }
 

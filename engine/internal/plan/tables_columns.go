@@ -80,7 +80,7 @@ func ColumnsUsed(reader, table *dsl.Node) (names []string) {
 
 // IsWindowTable reports whether a node emits a table of windows, and has only the open windows in its state.
 func IsWindowTable(n *dsl.Node) bool {
-	return Forgets(n) || Keyed(n) && n.Table != nil && Implements[operator.WindowTable](n)
+	return DropsFinalWindows(n) || Keyed(n) && n.Table != nil && Implements[operator.WindowTable](n)
 }
 
 // ChangesAt returns the table source whose raw changes arrive at an input of a keyed operator, or nil. That operator is

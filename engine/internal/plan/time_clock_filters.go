@@ -6,13 +6,13 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// MetBy returns the hops by which other input meets the rows of a filter on now(), in a join or downstream of a union.
+// HopsMeetingClockFilter returns the hops by which other input meets the rows of a filter on now(), in a join or downstream of a union.
 // The filter's clock must wait for these hops: for example, a ticket that the filter lets pass is overdue only if no
-// reply is still on its way to the join. MetBy returns nil for any other operator.
+// reply is still on its way to the join. HopsMeetingClockFilter returns nil for any other operator.
 //
 // The stream of a lookup join is left out: it sees the table of the present, however old its rows are. Any input that
 // waits for such a table to load is left out too, since the table would wait for that input in turn.
-func (p *Plan) MetBy(filter *dsl.Node) (hops []Hop) {
+func (p *Plan) HopsMeetingClockFilter(filter *dsl.Node) (hops []Hop) {
 	if !FiltersByClock(filter) {
 		return nil
 	}

@@ -9,16 +9,16 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Forgets reports whether an operator reads tables of windows, and drops its state for the windows that are final.
-func Forgets(n *dsl.Node) bool { return n.ByWindow.Forgets() }
+// DropsFinalWindows reports whether an operator reads tables of windows, and drops its state for the windows that are final.
+func DropsFinalWindows(n *dsl.Node) bool { return n.ByWindow.Forgets() }
 
 // KeepsAllRows reports whether a scan of a keyed operator's state gives its whole table.
-func KeepsAllRows(n *dsl.Node) bool { return !Forgets(n) && Scannable(n) }
+func KeepsAllRows(n *dsl.Node) bool { return !DropsFinalWindows(n) && Scannable(n) }
 
 // TimingOf returns how an operator's state depends on event time, or nil. An operator that Forgets has the timing of the
 // window operator that feeds it.
 func TimingOf(n *dsl.Node) *operators.Timing {
-	if Forgets(n) {
+	if DropsFinalWindows(n) {
 		return n.ByWindow.Windows[0].Op.Timing
 	}
 	return n.Op.Timing

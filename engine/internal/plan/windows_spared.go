@@ -16,5 +16,5 @@ func (s Spared) Before() int64 { return min(s.Complete, s.Open) }
 
 // Windowed reports whether an operator emits the results of fixed windows or of sessions, and forgets the final windows.
 func Windowed(n *dsl.Node) bool {
-	return Forgets(n) || Keyed(n) && n.Op.Timing != nil && (n.Op.Timing.Grid != "" || n.Op.Timing.Gap > 0)
+	return DropsFinalWindows(n) || Keyed(n) && n.Op.Timing != nil && (n.Op.Timing.Grid != "" || n.Op.Timing.Gap > 0)
 }

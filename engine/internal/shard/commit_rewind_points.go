@@ -64,7 +64,7 @@ func (r *rewindPoints) begin(ctx context.Context, atMs int64) error {
 		return err
 	}
 	if r.last.Number.Load() == 0 && !r.last.Layout.Distributed() {
-		r.last.NoteEarlierOutputs(r.ends)
+		r.last.RecordEarlierOutputs(r.ends)
 	}
 	if r.last.Layout.Distributed() {
 		r.lags = r.Plan.Lags()

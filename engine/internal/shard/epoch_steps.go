@@ -34,7 +34,7 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 			reached[f.Head] = dataflow.Reached{Watermark: u.Watermark, Tables: u.Tables, Loaded: u.Loaded}
 		}
 	}
-	ex.Finish(reached)
+	ex.FinishSteps(reached)
 	if flushing {
 		ex.Throttle(false) // see endInput
 		s.beginEndFlush()

@@ -91,7 +91,7 @@ func (l *ledgers) beginEndFlush(number uint64) {
 // keepTags tells the ledgers that the end-of-input flush takes more than one epoch; see ledger.Book.KeepTags.
 func (l *ledgers) keepTags() {
 	if l.book != nil {
-		l.book.KeepTags()
+		l.book.KeepFlushNumbers()
 	}
 }
 

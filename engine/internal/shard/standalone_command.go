@@ -13,9 +13,9 @@ import (
 
 // A guest is a shard that a command, such as a rewind, uses to do a worker's job without joining the group.
 
-// CheckGuest is CheckCluster for a command. A command must also be allowed to write the status topic, through which it
+// CheckForCommand is CheckCluster for a command. A command must also be allowed to write the status topic, through which it
 // holds the workers, and to read the sinks' topics that are listed in read.
-func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
+func (s *Shard) CheckForCommand(ctx context.Context, read []string) error {
 	err := s.CheckCluster(ctx)
 	if err != nil && !is[*access.RightsMissing](err) {
 		return err
@@ -30,9 +30,9 @@ func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 	return s.Rights.checkMembership(ctx)
 }
 
-// FenceAsGuest is Fence for a command that does not join the group. A worker that takes over later fences the command
+// FenceAsCommand is Fence for a command that does not join the group. A worker that takes over later fences the command
 // in turn.
-func (s *Shard) FenceAsGuest(ctx context.Context) error {
+func (s *Shard) FenceAsCommand(ctx context.Context) error {
 	s.points.guest = true
 	outside := &client.Generation{GroupMeta: client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}}
 	return s.Fence(ctx, nil, membership.NewLease(outside))

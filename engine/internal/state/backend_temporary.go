@@ -50,9 +50,9 @@ func (b *Backend) NewTemporary(n *dsl.Node) *Backend {
 	return &Backend{Options: o, Partitions: b.Partitions, only: n}
 }
 
-// Confine lowers the memory that a backend with its own budget may cache to bytes, and evicts the excess. No task may
+// LimitCache lowers the memory that a backend with its own budget may cache to bytes, and evicts the excess. No task may
 // be running or have uncommitted changes.
-func (b *Backend) Confine(bytes int64) error {
+func (b *Backend) LimitCache(bytes int64) error {
 	b.stores().budget.SetShare(bytes)
 	for _, k := range b.states {
 		for _, t := range k.tasks {

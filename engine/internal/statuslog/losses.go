@@ -64,7 +64,7 @@ func (b *Board) applyLosses(key string, value []byte) {
 
 // unexpired returns a copy of losses without the entries that have expired.
 func unexpired(losses []monitor.Loss, now time.Time) []monitor.Loss {
-	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept || monitor.Passed(l, now) })
+	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept || monitor.ClockLossExpired(l, now) })
 }
 
 // expiredLosses returns tombstones for the workers whose losses have all expired.

@@ -286,7 +286,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		return
 	}
 	defer r.describeOutputs(ctx) // after the report, from which the previous run learns that it no longer leads
-	frontChanges := r.Progress.FrontChanges.Load()
+	frontChanges := r.Progress.WatermarkStatusChanges.Load()
 	stats, counters := r.Progress.Summary()
 	if status == "" && monitor.Final(r.last.status) && !monitor.Final(stats.Status) {
 		return // the run is ending

@@ -202,7 +202,7 @@ func (b *backfill) bound(ex *dataflow.Execution) {
 		ex.KeepWaiting(n)
 	}
 	flushAt := b.flushWatermark()
-	ex.Bound(func(source *dsl.Node, split string) (int64, bool) {
+	ex.PrepareBackfill(func(source *dsl.Node, split string) (int64, bool) {
 		key := committed.SplitKey{Source: source.Name, Split: split}
 		return max(b.ends[key].Watermark, flushAt), b.releasable[key] // other splits never send MaxTime
 	}, func(n *dsl.Node) int64 {

@@ -147,7 +147,7 @@ func (g *backfillGraph) build() {
 			edges = append(edges, g.connect(n, i, f))
 		}
 		switch {
-		case g.replaysFinals(n) && plan.Forgets(n):
+		case g.replaysFinals(n) && plan.DropsFinalWindows(n):
 			g.copies[n] = g.addCopy(n, edges...)
 			g.copies[n].Op = onlyFinals(n, firstOpen(g.last, n))
 		case g.replaysFinals(n):

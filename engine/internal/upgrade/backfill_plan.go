@@ -100,7 +100,7 @@ func newBackfillPlan(ctx context.Context, past past, replays *replays, graph *ba
 // acceptsAt returns the earliest event time that an operator accepts once each replayed source has reached
 // watermarkOf(source).
 func (b *backfillPlan) acceptsAt(n *dsl.Node, watermarkOf func(source *dsl.Node) int64) int64 {
-	if plan.Forgets(n) {
+	if plan.DropsFinalWindows(n) {
 		return leastOfWindows(n, b.firstAccepted)
 	}
 	if n.Op.Timing == nil {

@@ -94,7 +94,7 @@ func (l *stateRows) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	find := func(name string) int {
 		return slices.IndexFunc(l.Schema.Columns, func(c columnar.Column) bool { return l.schema.Index(c.Name) >= 0 && path.Carries(c.Name) == name })
 	}
-	if plan.Forgets(table) {
+	if plan.DropsFinalWindows(table) {
 		column, isEnd := table.WindowKey()
 		bound, open := find(column), firstOpen(last, table)
 		if bound >= 0 {

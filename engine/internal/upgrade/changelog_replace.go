@@ -150,7 +150,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 // recordMisses makes the open epoch record what each computed operator lacks because rows failed in the backfill.
 func (s store) recordMisses(backfill *shard.Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
-		if err := s.commits.Last.NoteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {
+		if err := s.commits.Last.WriteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ func (p *planner) planCopies() (all []OperatorState) {
 			continue
 		}
 		s := OperatorState{Operator: n.Name, Source: n.Kind == dsl.Source, Sink: n.Kind == dsl.Sink, Fate: StateRefreshed}
-		switch tables := copies.Rebuilt(n, p.asked.Rebuild, p.policy.rebuilds(n.Name)); {
+		switch tables := copies.TablesToRebuild(n, p.asked.Rebuild, p.policy.rebuilds(n.Name)); {
 		case s.Sink && slices.Contains(p.asked.Rebuild, n.Name):
 			s.Reason = "it takes over the tables in its target that something else has filled, and replaces their rows"
 		case s.Sink || p.last.IsUnread(n):
@@ -42,7 +42,7 @@ func (p *planner) planCopies() (all []OperatorState) {
 // namesCopy reports whether a value of --rebuild-state concerns a source of many tables or its sink.
 func (p *planner) namesCopy(name string) bool {
 	return slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
-		return copies.SourceOf(n) != nil && n.Name == name || hasManyTables(n) && copies.Rebuilt(n, []string{name}, name == AllOperators) != nil
+		return copies.SourceOf(n) != nil && n.Name == name || hasManyTables(n) && copies.TablesToRebuild(n, []string{name}, name == AllOperators) != nil
 	})
 }
 

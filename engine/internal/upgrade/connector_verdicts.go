@@ -135,7 +135,7 @@ func (p *planner) verifyPreview(ctx context.Context) error {
 	if !slices.ContainsFunc(p.plan.Graph.Nodes, p.isNewlyBroken) {
 		return nil
 	}
-	now, err := p.topics.RecoveryScan(ctx, Resumes(p.policy))
+	now, err := p.topics.RecoveryScan(ctx, ResumePolicyOf(p.policy))
 	if err != nil || now.Recorded.Epoch.Epoch == p.Recorded.Epoch.Epoch {
 		return err
 	}

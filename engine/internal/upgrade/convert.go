@@ -61,7 +61,7 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 	began := time.Now()
 	_, limit := s.State.Memory()
 	if replay != nil {
-		if err := replay.Confine(limit / 4); err != nil {
+		if err := replay.LimitCache(limit / 4); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 		return err
 	}
 	used, _ := s.State.Memory()
-	if err := to.state.Confine(max(limit*3/4-used, limit/4)); err != nil {
+	if err := to.state.LimitCache(max(limit*3/4-used, limit/4)); err != nil {
 		return err
 	}
 	if err := to.fill(ctx, s.State, replay); err != nil {
@@ -90,7 +90,7 @@ func (w *Work) copyState(ctx context.Context, s *shard.Shard, c *conversion, rep
 func (w *Work) makeRoom(s *shard.Shard, to *convertedState) error {
 	if len(w.converted) < len(w.conversions)+len(w.refills) || w.backfill != nil {
 		_, limit := s.State.Memory()
-		return to.state.Confine(limit / 8)
+		return to.state.LimitCache(limit / 8)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func conversionOf(p *planner, n *dsl.Node) *conversion {
 
 // mayHaveFinalWindows reports whether a table can have rows that only its sinks and readers still hold.
 func mayHaveFinalWindows(p past, n *dsl.Node) bool {
-	return plan.Forgets(n) || plan.IsWindowTable(n) && p.hadInput(n)
+	return plan.DropsFinalWindows(n) || plan.IsWindowTable(n) && p.hadInput(n)
 }
 
 // hasFormerWindows reports whether windows with the bounds of an earlier grid may still be open. Only an operator with

@@ -120,7 +120,7 @@ func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 	if plan.FiltersByClock(n) {
 		return firstKept(n, layout)
 	}
-	if plan.Forgets(n) {
+	if plan.DropsFinalWindows(n) {
 		if key := operator.LayoutGroups(layout); p.last.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
 			return columnar.MaxTime
 		}

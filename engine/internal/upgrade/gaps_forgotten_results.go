@@ -26,7 +26,7 @@ const hasForgotten = "it has forgotten its final windows, and must now keep them
 // needsForgottenWindows reports whether an operator has forgotten final windows that it must keep under the present
 // file.
 func (p past) needsForgottenWindows(n *dsl.Node) bool {
-	return p.last.HasForgotten(n) && !plan.Forgets(n)
+	return p.last.HasForgotten(n) && !plan.DropsFinalWindows(n)
 }
 
 // readerDecided reports whether --rebuild-state or --drop-state names an operator downstream of n, so that n needs no
@@ -38,7 +38,7 @@ func (r *rebuildPlanner) readerDecided(n *dsl.Node) bool {
 
 // lacksFinals reports whether an operator is keyed by the window, and its state may lack final windows.
 func (p past) lacksFinals(n *dsl.Node) bool {
-	return plan.Forgets(n) || n.ByWindow != nil && p.last.HasForgotten(n)
+	return plan.DropsFinalWindows(n) || n.ByWindow != nil && p.last.HasForgotten(n)
 }
 
 // onlyForgotten reports whether a gap reaches no window that an operator still has.
@@ -75,7 +75,7 @@ func (r *rebuildPlanner) setReopening(rebuilt []*dsl.Node) {
 // followsEditedColumns reports whether an operator forgets final windows, and is rebuilt only because columns upstream
 // were edited.
 func (r *rebuildPlanner) followsEditedColumns(n *dsl.Node) bool {
-	if !plan.Forgets(n) || !r.p.past.existed(n) || slices.Contains(r.p.asked.Rebuild, n.Name) {
+	if !plan.DropsFinalWindows(n) || !r.p.past.existed(n) || slices.Contains(r.p.asked.Rebuild, n.Name) {
 		return false
 	}
 	addsCalls := func(up *dsl.Node) bool {
@@ -92,7 +92,7 @@ func (r *rebuildPlanner) followsEditedColumns(n *dsl.Node) bool {
 // windows that the table lacks.
 func sweepsOpenWindows(p *plan.Plan, sink *dsl.Node) bool {
 	column, _ := sink.WindowKey()
-	return plan.Forgets(plan.PathTo(sink.Inputs[0][0]).Origin) && p.ListsOwnKeys(sink) && column != ""
+	return plan.DropsFinalWindows(plan.PathTo(sink.Inputs[0][0]).Origin) && p.ListsOwnKeys(sink) && column != ""
 }
 
 // openOnlyGap returns the gap of an operator whose final windows a backfill does not compute.

@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 )
 
-// Mixed returns the operators whose state would mix the rows of two versions after a run. The shard need not be open.
-func Mixed(ctx context.Context, s *shard.Shard, policy *StatePolicy) (names []string, err error) {
+// OperatorsWithMixedState returns the operators whose state would mix the rows of two versions after a run. The shard need not be open.
+func OperatorsWithMixedState(ctx context.Context, s *shard.Shard, policy *StatePolicy) (names []string, err error) {
 	p, err := previewPlanner(ctx, s, policy)
 	if err != nil || p.Recorded.Epoch.Epoch == 0 {
 		return nil, err

@@ -45,7 +45,7 @@ func (r *rebuildPlanner) unitOf(ctx context.Context, seeds ...*dsl.Node) (*rebui
 
 // isWhole reports whether the members get all their input, including the rows of final windows that they then forget.
 func (u *rebuildUnit) isWhole() bool {
-	lacksFinals := func(n *dsl.Node) bool { return plan.Forgets(n) && len(u.allGapsOf(n)) > 0 }
+	lacksFinals := func(n *dsl.Node) bool { return plan.DropsFinalWindows(n) && len(u.allGapsOf(n)) > 0 }
 	return len(u.lost)+len(u.lacking) == 0 && !slices.ContainsFunc(u.members, lacksFinals)
 }
 

@@ -177,7 +177,7 @@ func (r *refresher) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	side.Carry(r.plan.RefreshHeader(r.sink))
+	side.SetWatermarkHeader(r.plan.RefreshHeader(r.sink))
 	push := side.Push
 	if r.stale == deleteStale {
 		push = side.Deleting()
@@ -202,7 +202,7 @@ func (r *refresher) scan(emit func(*columnar.Batch) error) error {
 	if r.rows != nil {
 		return r.rows.Scan(emit)
 	}
-	if plan.Forgets(r.table()) {
+	if plan.DropsFinalWindows(r.table()) {
 		emit = withoutSpared(r.commits.Last, r.table(), emit)
 	} else if r.reopens {
 		return dataflow.ScanOpenWindows(r.state, r.table(), withoutSpared(r.commits.Last, r.table(), emit))

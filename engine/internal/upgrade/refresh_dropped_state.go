@@ -22,7 +22,7 @@ func (p *planner) planDroppedRows(s *OperatorState, c *sinkChange, operators []O
 	case outdated && !spared && c.was.Table == c.now.Table:
 		s.refresh.stale = sweepStale
 		s.Reason = fmt.Sprintf("the state of %s is dropped; keys that the table lacks are deleted from its target", c.table.Name)
-		if plan.Forgets(c.table) {
+		if plan.DropsFinalWindows(c.table) {
 			s.Reason += ", except final windows"
 		}
 	case comesFromSnapshots(p.plan, c.table): // the target then looks complete
@@ -38,7 +38,7 @@ func outdatesRows(n *dsl.Node, operators []OperatorState) bool {
 	}
 	lacksRows := func(origin *dsl.Node) bool {
 		dropped := reloaded(origin) || slices.ContainsFunc(operators, func(s OperatorState) bool { return s.node == origin && s.Fate == StateLost })
-		return dropped && !outdatesRows(origin, operators) || !plan.KeepsAllRows(origin) && !plan.Forgets(n)
+		return dropped && !outdatesRows(origin, operators) || !plan.KeepsAllRows(origin) && !plan.DropsFinalWindows(n)
 	}
 	return isRanking(n) || plan.FiltersByClock(n) || reloaded(n) && plan.ReadsOnlyTables(n) && !slices.ContainsFunc(plan.Origins(n), lacksRows)
 }

@@ -31,7 +31,7 @@ type sparedKeys struct {
 // of all final windows.
 func (r *refresher) sparedKeys() sparedKeys {
 	k := sparedKeysOf(r.plan.Graph, r.commits.Last, r.sink)
-	if k.column != "" && r.rows == nil && plan.Forgets(r.table()) {
+	if k.column != "" && r.rows == nil && plan.DropsFinalWindows(r.table()) {
 		k.before = max(k.before, firstOpen(r.commits.Last, r.table()))
 	}
 	return k
@@ -140,7 +140,7 @@ func (k sparedKeys) others(b *columnar.Batch, column int) *columnar.Batch {
 // rewind can have opened again. For an operator that forgets final windows, it leaves out whatever remains of final
 // windows in the state.
 func withoutSpared(last *committed.Epoch, table *dsl.Node, emit func(*columnar.Batch) error) func(*columnar.Batch) error {
-	if plan.Forgets(table) {
+	if plan.DropsFinalWindows(table) {
 		open := firstOpen(last, table)
 		return func(b *columnar.Batch) error {
 			if rows := plan.WindowsFrom(table, b, open); rows.Len() > 0 {

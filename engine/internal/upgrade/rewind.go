@@ -59,7 +59,7 @@ func PlanRewind(ctx context.Context, s *shard.Shard, q RewindRequest) (_ *Rewind
 
 // Rewind fences a pipeline's workers, and returns it to a time. It reports which nodes will get all their rows again.
 func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recount, error) {
-	if err := s.FenceAsGuest(ctx); err != nil {
+	if err := s.FenceAsCommand(ctx); err != nil {
 		return nil, err
 	}
 	p, err := newPlanner(ctx, envOf(s, s.Log), rewindPolicy(q.AcceptGap))
@@ -198,7 +198,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 		}
 	}
 	err = again.shard.Backfill(ctx, again.splits, func(ex *dataflow.Execution) {
-		ex.Bound(func(source *dsl.Node, split string) (int64, bool) {
+		ex.PrepareBackfill(func(source *dsl.Node, split string) (int64, bool) {
 			key := committed.SplitKey{Source: source.Name, Split: split}
 			return again.ends[key].Watermark, again.releasable[key]
 		}, r.limit)

@@ -74,7 +74,7 @@ func targetText(sink *dsl.Node) string {
 func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect string) {
 	n, shared := c.sink, r.plan.SharesTarget(c.sink)
 	if !listsRows(n) {
-		if !plan.Forgets(c.table) && r.canEmptyTarget(ctx, c) {
+		if !plan.DropsFinalWindows(c.table) && r.canEmptyTarget(ctx, c) {
 			return r.planEmptying(n)
 		}
 		if !c.isNew && c.was.Rows == committed.Refreshing && c.was.Keys == c.now.Keys { // as after an earlier rewind
@@ -82,7 +82,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		} else if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
 			r.refuse(n, "%s, and %s does not keep all of its rows; first run this file, which says what to do about that, and then rewind", c.reason(), c.table.Name)
 		}
-		if plan.Forgets(c.table) {
+		if plan.DropsFinalWindows(c.table) {
 			return r.planOpenWindows(n)
 		}
 		if n.Sink.Topic != "" && !shared && n.Dating.Holder == c.table {

@@ -172,7 +172,7 @@ func (r *rewind) hasAgain(ctx context.Context, s *sourcePlan, positions map[stri
 // sink gets those results again only if the rows are read again.
 func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
 	for _, n := range r.readersOf(from) {
-		if n.Kind == dsl.Sink && !listsRows(n) && !(n.Table != nil && plan.Forgets(plan.PathTo(n.Inputs[0][0]).Origin)) {
+		if n.Kind == dsl.Sink && !listsRows(n) && !(n.Table != nil && plan.DropsFinalWindows(plan.PathTo(n.Inputs[0][0]).Origin)) {
 			return n
 		}
 		if n.Kind == dsl.Operator && !holdsResults(n) {

@@ -184,7 +184,7 @@ func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*
 // previewIsOutdated reports whether a worker has applied an edit since this preview read the last epoch. The preview
 // may then have compared the new version's changelog with the old version's epoch, and must be repeated.
 func (p *planner) previewIsOutdated(ctx context.Context) bool {
-	found, err := p.topics.RecoveryScan(ctx, Resumes(p.policy))
+	found, err := p.topics.RecoveryScan(ctx, ResumePolicyOf(p.policy))
 	if err != nil {
 		return false
 	}
@@ -192,8 +192,8 @@ func (p *planner) previewIsOutdated(ctx context.Context) bool {
 	return now.Epoch != was.Epoch && now.Fingerprints != nil && !now.Fingerprints.Equal(was.Fingerprints)
 }
 
-// Resumes returns the part of a policy that concerns the input.
-func Resumes(policy *StatePolicy) committed.ResumePolicy {
+// ResumePolicyOf returns the part of a policy that concerns the input.
+func ResumePolicyOf(policy *StatePolicy) committed.ResumePolicy {
 	return committed.ResumePolicy{AcceptGap: policy.AcceptGap, Moved: policy.MovedOffsets}
 }
 
@@ -202,7 +202,7 @@ func envOf(s *shard.Shard, log *committed.Log) plannerEnv {
 }
 
 func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*planner, error) {
-	found, err := env.topics.RecoveryScan(ctx, Resumes(policy))
+	found, err := env.topics.RecoveryScan(ctx, ResumePolicyOf(policy))
 	if err != nil {
 		return nil, err
 	}

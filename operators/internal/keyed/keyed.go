@@ -82,9 +82,9 @@ type Cache interface {
 	Evict(undone bool)
 }
 
-// Cleaner is a Handler with some timers that only delete state. While the sources are idle, the engine need not advance
+// ResultForecaster is a Handler with some timers that only delete state. While the sources are idle, the engine need not advance
 // the watermark to fire such timers.
-type Cleaner interface {
+type ResultForecaster interface {
 	// EachResult calls at with the times at which a key's timers have a result, if it gets no further row.
 	EachResult(state []byte, at func(t int64))
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Shower is a Migrator whose state can be read by key; see Config.State.
-type Shower interface {
+// StateFormatter is a Migrator whose state can be read by key; see Config.State.
+type StateFormatter interface {
 	// Show appends the fields of a state, in the present format, to a buffer for each.
 	Show(state []byte, fields []*columnar.Buffer) error
 }
@@ -85,7 +85,7 @@ func (r stateReader) emit(key []byte, e entry, out operators.Output) error {
 	if r.stored {
 		columns[keys].AppendString(r.formats.migrator.Format())
 		columns[keys+1].AppendBytes(state)
-	} else if err := r.handler.(Shower).Show(state, columns[keys:]); err != nil {
+	} else if err := r.handler.(StateFormatter).Show(state, columns[keys:]); err != nil {
 		return err
 	}
 	for _, c := range columns {

@@ -32,7 +32,7 @@ func (o *operator) SearchDue(s *forecast.Search) error {
 		return err
 	}
 	entries := o.entries.At(0)
-	cleaner, cleans := o.handler.(Cleaner)
+	cleaner, cleans := o.handler.(ResultForecaster)
 	return statekey.SearchListed(s, o.timerQueue.items.At(0), entries, lateness, func(slot statestore.Slot) {
 		switch e := entryAt(entries, slot); {
 		case e.timer() > o.expiry(e): // the key expires before its timer fires

@@ -30,7 +30,7 @@ const (
 
 // history stores what later windows need from the rows that have been emitted, and computes each new row's results.
 type history interface {
-	table.Forgetful
+	table.ExpirableState
 	open(v *statestore.View) error
 	// prepare must succeed before process is called for a watermark. It can return operators.ErrUnfinished.
 	prepare() error
@@ -63,7 +63,7 @@ type trailing struct {
 	peers           *peerRows  // nil without peers
 	history         history
 	expire          int64 // microseconds; 0 means never
-	idle            *table.IdleKeys
+	idle            *table.SortedExpiry
 
 	flag   *columnar.Constant
 	cols   []arrow.Array
@@ -114,7 +114,7 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
-	if t.idle, err = table.OpenIdleKeys(ctx.State, t.expire, t.history); err != nil {
+	if t.idle, err = table.OpenSortedExpiry(ctx.State, t.expire, t.history); err != nil {
 		return err
 	}
 	return t.history.open(ctx.State)

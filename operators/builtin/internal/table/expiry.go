@@ -69,13 +69,13 @@ func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bo
 
 // Expiring is an operator that passes its input to an Expiry, which decides when each row is applied.
 type Expiring interface {
-	Forgetful
+	ExpirableState
 	// Apply processes rows as if no key expired.
 	Apply(b *columnar.Batch, out operators.Output) error
 }
 
-// Forgetful is the state of an operator whose keys can expire.
-type Forgetful interface {
+// ExpirableState is the state of an operator whose keys can expire.
+type ExpirableState interface {
 	// Forget deletes all state of some keys, which need not have any.
 	Forget(keys *statekey.Builder) error
 	// Keys returns the table that has a row for each key.

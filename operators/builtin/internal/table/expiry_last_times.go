@@ -21,7 +21,7 @@ import (
 //  3. No time depends on `expire`, which can therefore change.
 type lastTimes struct {
 	view      *statestore.View
-	owner     Forgetful
+	owner     ExpirableState
 	last, due *statestore.Tables
 	earliest  int64 // no entry of due is earlier
 	visited   int   // the number of entries of due that expire has handled in this epoch
@@ -56,7 +56,7 @@ func hasLastTimes(v *statestore.View) (bool, error) {
 	return false, nil
 }
 
-func (l *lastTimes) open(v *statestore.View, owner Forgetful) (err error) {
+func (l *lastTimes) open(v *statestore.View, owner ExpirableState) (err error) {
 	l.view = v
 	l.owner = owner
 	l.earliest = columnar.MinTime

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// IdleKeys implements `expire` for an operator that sorts its rows by event time. Unlike an Expiry, it never has to
+// SortedExpiry implements `expire` for an operator that sorts its rows by event time. Unlike an Expiry, it never has to
 // make a row wait.
-type IdleKeys struct {
+type SortedExpiry struct {
 	after    int64 // microseconds; 0 means never
 	times    lastTimes
 	stale    bool // `expire` is not set, but an earlier version of the pipeline has left last times in state
@@ -19,10 +19,10 @@ type IdleKeys struct {
 	restarts []bool
 }
 
-// OpenIdleKeys returns the IdleKeys of owner. after is the value of `expire` in microseconds, or 0 if keys never
+// OpenSortedExpiry returns the IdleKeys of owner. after is the value of `expire` in microseconds, or 0 if keys never
 // expire.
-func OpenIdleKeys(v *statestore.View, after int64, owner Forgetful) (k *IdleKeys, err error) {
-	k = &IdleKeys{after: after}
+func OpenSortedExpiry(v *statestore.View, after int64, owner ExpirableState) (k *SortedExpiry, err error) {
+	k = &SortedExpiry{after: after}
 	if after == 0 {
 		if k.stale, err = hasLastTimes(v); !k.stale {
 			return k, err
@@ -33,7 +33,7 @@ func OpenIdleKeys(v *statestore.View, after int64, owner Forgetful) (k *IdleKeys
 
 // Touch records the event times of a sorted batch that has no selection. It returns, by row, whether the key has
 // expired since its previous row, so that the owner must reset the key's state. It returns nil if keys never expire.
-func (k *IdleKeys) Touch(b *columnar.Batch) ([]bool, error) {
+func (k *SortedExpiry) Touch(b *columnar.Batch) ([]bool, error) {
 	if k.after == 0 {
 		return nil, k.dropStale()
 	}
@@ -53,7 +53,7 @@ func (k *IdleKeys) Touch(b *columnar.Batch) ([]bool, error) {
 }
 
 // dropStale drops the last times that an earlier version has left, before a row outdates them.
-func (k *IdleKeys) dropStale() error {
+func (k *SortedExpiry) dropStale() error {
 	if !k.stale {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (k *IdleKeys) dropStale() error {
 
 // Expire makes the owner forget the keys that have expired by t. All rows before t must have been passed to Touch. The
 // end of input expires no key, since the input may grow. It can return operators.ErrUnfinished.
-func (k *IdleKeys) Expire(t int64) error {
+func (k *SortedExpiry) Expire(t int64) error {
 	if k.after == 0 || t == columnar.MaxTime || t < columnar.MinTime/4 {
 		return nil
 	}
@@ -74,4 +74,4 @@ func (k *IdleKeys) Expire(t int64) error {
 }
 
 // Flush must be called at the end of an epoch.
-func (k *IdleKeys) Flush() { k.times.visited = 0 }
+func (k *SortedExpiry) Flush() { k.times.visited = 0 }
