@@ -27,7 +27,7 @@ type sink struct {
 	traces         traceEncoder
 	chunk          chunk
 	watermarks     *watermarkHeaders // nil: batches carry no watermark
-	hashes         []uint64          // see Tag
+	hashes         []uint64          // see MarkProvisional
 	forwarding     *forwarding       // nil: each row makes a new record
 }
 

@@ -21,7 +21,7 @@ import (
 
 var watermarkHeader = []byte(sinkwatermark.Header)
 
-// watermarkHeaders gives the records of a chunk their tags. Only the producer knows which of them begin a batch, so each gets
+// watermarkHeaders gives the records of a chunk the watermark. Only the producer knows which records begin a batch, so each gets
 // a client.Message.BatchHeader, and the others then cost next to nothing.
 type watermarkHeaders struct {
 	next connector.NextHeader
@@ -53,7 +53,7 @@ func (s *sink) CarryWatermark(next connector.NextHeader) { s.watermarks = newWat
 // CarryWatermark implements connector.WatermarkSink.
 func (r *router) CarryWatermark(next connector.NextHeader) { r.watermarks = newWatermarkHeaders(next) }
 
-// beginHeaders decides whether the records of a Write get tags.
+// beginHeaders decides whether the records of a Write get a watermark header.
 func (w *batchWrite) beginHeaders(now time.Time) {
 	t := w.watermarks
 	if t == nil {
@@ -67,7 +67,8 @@ func (w *batchWrite) beginHeaders(now time.Time) {
 	t.everyRecord = w.hasHeaders && !isTable && w.takesHeaders && w.config.isCompacted(w.topic, now)
 }
 
-// addHeader gives the chunk's next record its tag. Compaction can remove the first record of a batch, so there all carry one.
+// addHeader gives the chunk's next record its watermark header. Compaction can remove the first record of a batch, so in a compacted
+// topic every record carries the header.
 func (w *batchWrite) addHeader(eventTime int64) {
 	t, c := w.watermarks, &w.chunk
 	m := &c.messages[c.n]
@@ -82,7 +83,7 @@ func (w *batchWrite) addHeader(eventTime int64) {
 	m.Headers = c.headers[first:]
 }
 
-// dropHeader makes room in a record that is too large, and reports whether the record had a tag among its headers.
+// dropHeader makes room in a record that is too large, and reports whether the record had a watermark header.
 func (w *batchWrite) dropHeader(m *client.Message) bool {
 	last := len(m.Headers) - 1
 	if !w.hasHeaders || last < 0 || !bytes.Equal(m.Headers[last].Key, watermarkHeader) {
@@ -92,14 +93,14 @@ func (w *batchWrite) dropHeader(m *client.Message) bool {
 	return true
 }
 
-// readHeaders finds the tags in a reader's fetches.
+// readHeaders finds the watermark headers in a reader's fetches.
 type readHeaders struct {
 	found  []sinkwatermark.Batch
 	unseen [][]byte // the batches of the fetch that it has not entered
 	end    int64    // the offset after the last one that it has
 }
 
-// beginFetch makes the reader's records begin with the whole first batch, whose tag may precede the position.
+// beginFetch makes the reader's records begin with the whole first batch, whose watermark header may precede the position.
 func (r *reader) beginFetch(f *client.Fetched) {
 	from := f.From
 	f.From = 0
@@ -125,7 +126,7 @@ func (t *readHeaders) enter(first *record.Record) {
 			continue
 		}
 		batch := sinkwatermark.Batch{HeaderValue: tag, First: first.Offset, Last: t.end - 1}
-		if continues { // the tag is that of an earlier record
+		if continues { // the header is on an earlier record
 			batch.First--
 		}
 		t.found = append(t.found, batch)

@@ -35,7 +35,7 @@ func describeState[State any](core keyed.Config, codec *bind.State[State], m Mig
 	}}
 }
 
-// Show implements keyed.Shower.
+// Show implements keyed.StateFormatter.
 func (e *evolution[State]) Show(src []byte, fields []*columnar.Buffer) error {
 	if e.view == nil {
 		e.view = bind.ViewOf(reflect.TypeFor[State]())

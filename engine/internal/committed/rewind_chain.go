@@ -194,7 +194,7 @@ func (c *Epoch) RecordEarlierOutputs(ends map[string][]int64) {
 	}
 }
 
-// EarlierOutputs returns the topics of NoteEarlierOutputs. Their first records can come from a deleted pipeline
+// EarlierOutputs returns the topics of RecordEarlierOutputs. Their first records can come from a deleted pipeline
 // with the same name, and so with the same producer IDs.
 func (c *Epoch) EarlierOutputs() (topics []string) {
 	c.sideRecord(earlierOutputsKey, &topics)

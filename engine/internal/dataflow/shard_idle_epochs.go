@@ -18,7 +18,7 @@ import (
 //
 //  1. A shard whose watermarks have just moved sets the flag exchange.Ticking. From then on it does not commit for an advance
 //     that is no faster than the clock.
-//  2. A shard that receives Ticking commits before the clock can have made one of its results due; see Slack. All other shards
+//  2. A shard that receives Ticking commits before the clock can have made one of its results due; see UntilResultDue. All other shards
 //     then commit too, with their present watermarks.
 
 // tickLag bounds how far a watermark that follows the clock trails the clock: two seconds. Such a watermark moves in steps, and

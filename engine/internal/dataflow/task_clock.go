@@ -36,7 +36,7 @@ type taskClock struct {
 	backfills bool               // the execution is a backfill
 
 	fragment   *plan.Fragment // the fragment that the task runs
-	met        []plan.Hop     // the hops of other input that the operator's rows meet downstream; see plan.Plan.MetBy
+	met        []plan.Hop     // the hops of other input that the operator's rows meet downstream; see plan.Plan.HopsMeetingClockFilter
 	metSources []*dsl.Node    // the sources whose rows pass the hops in met
 	bounded    bool           // all sources of the pipeline are bounded
 

@@ -22,7 +22,7 @@ import (
 //  3. Among several shards the time travels in the barriers, so it takes as many epochs as the rows.
 //  4. A source whose readers report no time holds now() back for at most one minute without progress (maxUndatedWait): it may
 //     never reach its end.
-//  5. A filter on now() also waits for the input that its rows meet downstream; see plan.Plan.MetBy.
+//  5. A filter on now() also waits for the input that its rows meet downstream; see plan.Plan.HopsMeetingClockFilter.
 
 const (
 	maxUndatedWait = time.Minute

@@ -16,7 +16,7 @@ import (
 // rest is what a shard remembers after an empty epoch: the flags that it has sent (said) and received (heard).
 type rest struct {
 	said, heard exchange.Flags
-	slack       time.Duration // see dataflow.Link.Slack
+	slack       time.Duration // see dataflow.Link.UntilResultDue
 }
 
 // moreEpochsFlags are the barrier flags that ask for further epochs, and so prevent a rest.

@@ -15,7 +15,7 @@ func DropsFinalWindows(n *dsl.Node) bool { return n.ByWindow.Forgets() }
 // KeepsAllRows reports whether a scan of a keyed operator's state gives its whole table.
 func KeepsAllRows(n *dsl.Node) bool { return !DropsFinalWindows(n) && Scannable(n) }
 
-// TimingOf returns how an operator's state depends on event time, or nil. An operator that Forgets has the timing of the
+// TimingOf returns how an operator's state depends on event time, or nil. An operator that drops final windows has the timing of the
 // window operator that feeds it.
 func TimingOf(n *dsl.Node) *operators.Timing {
 	if DropsFinalWindows(n) {

@@ -88,7 +88,7 @@ func (l *ledgers) beginEndFlush(number uint64) {
 	}
 }
 
-// keepTags tells the ledgers that the end-of-input flush takes more than one epoch; see ledger.Book.KeepTags.
+// keepTags tells the ledgers that the end-of-input flush takes more than one epoch; see ledger.Book.KeepFlushNumbers.
 func (l *ledgers) keepTags() {
 	if l.book != nil {
 		l.book.KeepFlushNumbers()

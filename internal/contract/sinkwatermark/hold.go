@@ -8,12 +8,12 @@ import (
 
 // Hold is what a reader commits of a partition whose watermark does not follow from its rows alone. It is zero for any other.
 type Hold struct {
-	Writer       // of the last tag; if the partition has had none, the fields up to Ahead are zero
+	Writer       // of the last watermark header; if the partition has had none, the fields up to Ahead are zero
 	Newest int64 // the highest event time of the partition's rows, apart from Ahead
 	Shift  int64 // a row's event time for the reader, less that for the writer
-	Order  Order // of the last tag
+	Order  Order // of the last watermark header
 	Mixed  bool  // the partition has also had the records of another producer
-	Behind bool  // its last rows were behind the watermark in their tag
+	Behind bool  // its last rows were behind the watermark in their header
 
 	Ahead Ahead
 }

@@ -3,9 +3,9 @@ package sinkwatermark
 import "hash/crc32"
 
 // Order describes how far the rows of a batch, and later rows, can be behind the writer's watermark.
-// Tags of v0.2.0 have the zero value, with which a reader subtracts just its own out_of_order.
+// Headers of v0.2.0 have the zero value, with which a reader subtracts just its own out_of_order.
 type Order struct {
-	// OutOfOrder is the writer's setting, which Tag.Watermark and the committed watermark include.
+	// OutOfOrder is the writer's setting, which HeaderValue.Watermark and the committed watermark include.
 	OutOfOrder int64
 	// Disorder is how far the writer's watermark trails the rows of its input. It differs from OutOfOrder if the
 	// writer follows another pipeline.
@@ -24,7 +24,7 @@ const (
 	NoneLate Flags = 1 << iota
 	// Unshuffled means that the rows come from one split, in its order. Each row can then move a reader's watermark.
 	Unshuffled
-	// Table means that the rows are a table's changes. They have no event time, so Tag.Time says nothing.
+	// Table means that the rows are a table's changes. They have no event time, so HeaderValue.Time says nothing.
 	Table
 	// ByRows means that only the rows of topics move the writer's watermark. So no pause of its input takes it past rows that are delayed.
 	ByRows

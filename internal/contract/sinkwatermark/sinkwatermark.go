@@ -44,7 +44,7 @@ type HeaderValue struct {
 	Rewind int64
 }
 
-// Append encodes a tag.
+// Append encodes the value.
 func (t HeaderValue) Append(dst []byte) []byte {
 	dst = t.Order.append(appendNumbers(t.Writer.append(dst), t.Watermark, t.Time))
 	if t.Rewind != 0 {
@@ -53,7 +53,7 @@ func (t HeaderValue) Append(dst []byte) []byte {
 	return dst
 }
 
-// ParseHeaderValue reverses Tag.Append. It returns false for any other text.
+// ParseHeaderValue reverses HeaderValue.Append. It returns false for any other text.
 func ParseHeaderValue(value []byte) (t HeaderValue, ok bool) {
 	f := fields(value)
 	if !f.writer(&t.Writer) || !f.numbers(&t.Watermark, &t.Time) {
@@ -135,7 +135,7 @@ func CommittedIn(id string) map[Target]int64 {
 	return watermarks
 }
 
-// Batch is a record batch with a Tag, from the offset of the record that has it to the last.
+// Batch is a record batch with a watermark header, from the offset of the record that has the header to the last offset.
 type Batch struct {
 	HeaderValue
 	First, Last int64

@@ -129,7 +129,7 @@ type Config struct {
 	Custom   bool  // the Handler runs a user's code
 	Caches   bool  // the Handler is a Cache
 	New      func(*operators.Context) (Handler, error)
-	// State is set if the Handler is a Shower.
+	// State is set if the Handler is a StateFormatter.
 	State *contract.State
 }
 

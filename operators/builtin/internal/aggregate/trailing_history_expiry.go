@@ -8,10 +8,10 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Keys implements table.Forgetful. `expire` applies here only to `last_rows`, and all rows are then stored by key.
+// Keys implements table.ExpirableState. `expire` applies here only to `last_rows`, and all rows are then stored by key.
 func (h *trailHistory) Keys() *statestore.Table { return h.keyed.heads.At(0) }
 
-// Forget implements table.Forgetful.
+// Forget implements table.ExpirableState.
 func (h *trailHistory) Forget(keys *statekey.Builder) error {
 	heads := h.Keys()
 	all, rows, slots := keys.Args()

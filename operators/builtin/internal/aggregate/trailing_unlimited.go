@@ -120,10 +120,10 @@ func (r *running) empty(s statestore.Slot, partition int32, key []byte) error {
 	return r.state.remover.remove(partition, key, r.state.elements...)
 }
 
-// Keys implements table.Forgetful.
+// Keys implements table.ExpirableState.
 func (r *running) Keys() *statestore.Table { return r.state.rows.At(0) }
 
-// Forget implements table.Forgetful.
+// Forget implements table.ExpirableState.
 func (r *running) Forget(keys *statekey.Builder) error { return r.state.forget(keys) }
 
 // All of a running's state is in its tables, and only an expiry removes any.

@@ -100,7 +100,7 @@ func (m *matcher) Timer(c *keyed.Call) (err error) {
 	return m.conclude(c, m.partials)
 }
 
-// EachResult implements keyed.Cleaner. Only an absence at the end of the pattern completes without a row.
+// EachResult implements keyed.ResultForecaster. Only an absence at the end of the pattern completes without a row.
 func (m *matcher) EachResult(state []byte, at func(t int64)) {
 	m.partials, _ = appendPartials(m.partials[:0], state, len(m.pattern.steps)) // the key's next call reports the error
 	for i := range m.partials {

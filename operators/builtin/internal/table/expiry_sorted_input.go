@@ -19,7 +19,7 @@ type SortedExpiry struct {
 	restarts []bool
 }
 
-// OpenSortedExpiry returns the IdleKeys of owner. after is the value of `expire` in microseconds, or 0 if keys never
+// OpenSortedExpiry returns the SortedExpiry of owner. after is the value of `expire` in microseconds, or 0 if keys never
 // expire.
 func OpenSortedExpiry(v *statestore.View, after int64, owner ExpirableState) (k *SortedExpiry, err error) {
 	k = &SortedExpiry{after: after}
