@@ -49,6 +49,6 @@
 //
 // The tests here cover stable names, deltas, history, side records, the time index and versions. Most behaviour needs a
 // running pipeline, and is tested in package engine: see recoveryscan_test.go, recreated_test.go, losses_test.go,
-// switch_test.go, shards_test.go, outbox_test.go and rewind*_test.go there. Package engine/internal/lifecycle tests
+// state_replacement_test.go, shards_test.go, outbox_test.go and rewind*_test.go there. Package engine/internal/lifecycle tests
 // random histories of edits and failures against a model.
 package committed
