@@ -39,6 +39,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("sql", r.keepSQL)
 	t.Run("chain", r.keepChain)
 	t.Run("unread", r.keepUnread)
+	t.Run("rewound", r.keepRewound)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
@@ -64,6 +65,16 @@ func (r release) start(t *testing.T, dir string, args ...string) (b *background,
 	return b, func() {
 		_ = cmd.Process.Kill()
 		b.status(t)
+	}
+}
+
+// run runs a command of the program in a directory, and fails the test unless it succeeds.
+func (r release) run(t *testing.T, dir string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), r.program, args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v: %s", args, err, out)
 	}
 }
 
@@ -108,13 +119,10 @@ func (r release) keepSpread(t *testing.T) {
 }
 
 func (r release) keepEnded(t *testing.T, name string, write func(t *testing.T, dir string, halves int)) {
-	cmd := exec.CommandContext(t.Context(), r.program, "run", r.pipeline(t, name+".yaml", "", ""), "--data", "data", "--listen", "none", "--admin-listen", "none")
-	cmd.Dir = t.TempDir()
-	write(t, cmd.Dir, 1)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	pack(t, cmd.Dir, filepath.Join(r.dir, name+".tar.gz"))
+	dir := t.TempDir()
+	write(t, dir, 1)
+	r.run(t, dir, "run", r.pipeline(t, name+".yaml", "", ""), "--data", "data", "--listen", "none", "--admin-listen", "none")
+	pack(t, dir, filepath.Join(r.dir, name+".tar.gz"))
 }
 
 func (r release) keepRemote(t *testing.T) {
@@ -283,6 +291,49 @@ func (r release) keepUnread(t *testing.T) {
 	millrace(t, "", "config", "set", "topic/stream.untimed", "retention.ms=-1", "--brokers", addr).want(t, 0)
 	killNode()
 	pack(t, dir, filepath.Join(r.dir, "unread.tar.gz"))
+}
+
+func (r release) keepRewound(t *testing.T) {
+	dir, addr := t.TempDir(), ownAddress(t)
+	node, killNode := r.start(t, dir, "server", "--data", ".", "--listen", addr, "--registry-listen", "none")
+	node.until(t, "listening on")
+	// The topic with the times of arrival takes its retention from orders.
+	for _, topic := range []string{"orders", "views", "refunds", "refunded", "seen", "stream.stamped", "stream.best"} {
+		millrace(t, "", "topic", "create", topic, "--partitions", "1", "--brokers", addr).want(t, 0)
+		millrace(t, "", "config", "set", "topic/"+topic, "retention.ms=-1", "--brokers", addr).want(t, 0)
+	}
+
+	produceTo(t, addr, "refunded", 0, `{"cents": 1000}`) // another producer's record, which stays valid
+	produceTo(t, addr, "refunds", 0, `{"cents": 1}`)
+	retired := []string{"run", r.pipeline(t, "retired.yaml", "", ""), "--brokers", addr, "--data", ".", "--admin-listen", "none"}
+	r.run(t, t.TempDir(), retired...)
+	r.run(t, t.TempDir(), "pipeline", "rewind", "retired", "--to", "earliest", "--downstream", "--yes", "--brokers", addr)
+	r.run(t, t.TempDir(), retired...)
+	r.run(t, t.TempDir(), "pipeline", "delete", "retired", "--yes", "--brokers", addr)
+
+	produceTo(t, addr, "stream.stamped", 0, `{"cents": 1000, "seen": "2026-01-01T00:00:00Z"}`)
+	total := 1000
+	order := func(cents ...int) { // in a run each, so that a rewind point follows every order
+		for _, c := range cents {
+			stop := r.startRewound(t, addr)
+			total += c
+			orderAndWait(t, addr, c, total)
+			stop()
+		}
+	}
+	order(1, 2, 4)
+	r.rewindToOrder(t, addr, 4)
+
+	stop := r.startRewound(t, addr)
+	produceTo(t, addr, "views", 0, viewWithExtras(9, "01T02:10"))
+	untilOutput(t, "02:10", "consume", "seen", "--brokers", addr)
+	produceTo(t, addr, "views", 0, viewWithExtras(1, "01T00:10"), viewWithExtras(2, "01T00:20"))
+	untilOutput(t, "00:20", "consume", "seen", "--brokers", addr)
+	stop()
+	order(8, 16, 32)
+	r.rewindToOrder(t, addr, 16)
+	killNode()
+	pack(t, dir, filepath.Join(r.dir, "rewound.tar.gz"))
 }
 
 // deleteAndRestore brings a topic back from a backup that has all its records. It calls meanwhile while the topic is gone.
