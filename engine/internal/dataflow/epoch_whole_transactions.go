@@ -71,7 +71,7 @@ func (w *wholeEpochs) decideWhole(acks *Acks, link *Link) bool {
 			w.left = 1
 		}
 	case w.changed:
-		w.left = w.depth + 1 // the first epoch that shard 0 learns of is this epoch, in which no operator has the rows
+		w.left = w.depth + 1 // one more, since the changefeed's rows reach the first keyed operator only in the next epoch
 	case w.left > 0 && link.input.Any&exchange.Recounting != 0:
 		w.left = w.depth
 	case w.left > w.depth || w.left > 0 && link.input.Any&exchange.Unfinished == 0:

@@ -11,8 +11,8 @@ import (
 )
 
 // originals finds the records behind the failed rows of one chain. Rows do not carry their records,
-// which would slow down those that succeed: a record comes from the read that is still in progress,
-// or else is read again.
+// which would slow down the rows that succeed. A record comes from the read that is still in progress. After a
+// shuffle that read is over, so the record is read again by the source, partition and offset that the row carries.
 type originals struct {
 	find    func(f connectors.Finder, offset int64, recent bool) (key, value []byte, ok bool)
 	readers *findingReaders

@@ -20,6 +20,9 @@ import (
 //     that is no faster than the clock.
 //  2. A shard that receives Ticking commits before the clock can have made one of its results due; see UntilResultDue. All other shards
 //     then commit too, with their present watermarks.
+//
+// No message wakes the other shards. They watch the log, and end their open epoch as soon as any shard has committed that
+// epoch; see package lockstep.
 
 // tickLag bounds how far a watermark that follows the clock trails the clock: two seconds. Such a watermark moves in steps, and
 // a step late.
@@ -32,8 +35,8 @@ type lastBarrier struct {
 }
 
 // AwaitSplits waits until all splits have answered BeginBarrier, and returns their reports. The caller then calls EndBarrier.
-// If the splits report nothing new, the caller may instead announce the epoch to release the splits; the epoch then stays open
-// for the tasks.
+// If the splits report nothing new, the caller may instead call Epoch.Announce, which lets the splits continue to read. The epoch
+// then stays open for the tasks.
 func (ex *Execution) AwaitSplits() (*Acks, error) {
 	acks := ex.open.Load().acks
 	if err := ex.await(acks.splitsComplete, nil); err != nil {

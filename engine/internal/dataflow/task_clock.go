@@ -21,9 +21,10 @@ import (
 //     unread input is subtracted; see task_clock_unread_input.go.
 //  2. The epoch commits the time with the state, and the next execution continues from there, so it never goes back.
 //  3. The time stands still while reading is halted (see readingHalted), and after the end of bounded input.
-//  4. In two cases the time jumps to when the pipeline resumed, and the operator holds back its table's changes until the input
-//     has come that far too. A table's first rows must be compared with some time, although later rows may replace them. And
-//     the rows that a stream got while the pipeline was stopped would otherwise enter before older rows have left.
+//  4. In two cases the time jumps ahead of the input, to when the pipeline resumed. The filter then holds back the changes of
+//     its result table until the input has come that far too. The first case is the first rows of an input table, which must
+//     be compared with some time, although later rows may replace them. The second is the rows that a stream got while the
+//     pipeline was stopped, which would otherwise enter the result table before older rows have left it.
 //  5. Unlike a table, a timer emits its results only once. So no timer fires in a backfill, whose output is discarded, nor by
 //     rule 4. Like event-time timers, all fire in the end-of-input flush.
 type taskClock struct {

@@ -21,7 +21,7 @@ import (
 //  2. A task passes on the least time of its senders with its barrier, unless it has rows left to emit.
 //  3. Among several shards the time travels in the barriers, so it takes as many epochs as the rows.
 //  4. A source whose readers report no time holds now() back for at most one minute without progress (maxUndatedWait): it may
-//     never reach its end.
+//     never reach its end. For other sources there is no limit.
 //  5. A filter on now() also waits for the input that its rows meet downstream; see plan.Plan.HopsMeetingClockFilter.
 
 const (

@@ -25,7 +25,7 @@ func (t *task) checkRetractions() error {
 }
 
 // tolerating returns a function that warns once, if an operator is to continue after an unmatched retraction, and otherwise
-// nil.
+// nil. It continues with --at-least-once, and while it is known to be broken and awaits its rebuild.
 func (b *Builder) tolerating(n *dsl.Node) func() {
 	if b.env.Inexact == nil || !b.env.Inexact(n) {
 		return nil

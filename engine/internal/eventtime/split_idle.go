@@ -70,7 +70,7 @@ func (all *Sources) EndRead(s *Split, r Read, now time.Time) (requests Requests)
 			s.followAtOnce(now, ownSource)
 		}
 	case !s.idle || p == nil || r.OthersWait:
-	case s.WaitsForUpstream(): // with a time column unlike the writer's, that wait might never end
+	case s.WaitsForUpstream(): // if its time column is not the writer's, the upstream watermark may never reach its rows
 		s.followAtOnce(now, ownSource)
 	case s.settings.Waits:
 		s.followAtOnce(now, idleTarget)

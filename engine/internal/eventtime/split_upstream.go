@@ -30,7 +30,7 @@ const (
 //  4. Until the split has reached its own rows, it waits for upstream, and is not idle. So no clock closes results
 //     whose rows the writer still has.
 //  5. Rows without a header, or still in the order of the writer's input, each move the watermark themselves.
-//  6. With on_silence: advance, the split stops waiting for a writer whose watermark has stood still for stalledWriter, or
+//  6. With on_silence: advance, the split stops waiting for a writer whose watermark has stood still for a minute, or
 //     for event_time.idle if that is longer. A writer that is gone holds nothing back; see Writers.
 type upstream struct {
 	sinkwatermark.Hold          // as committed, but the Split has Newest and Ahead
@@ -182,7 +182,8 @@ func (s *Split) observeBatch(header *sinkwatermark.Batch, rows Rows) {
 }
 
 // Shift adds a signed shift to a watermark that passes from one pipeline to the next. A join whose table has had no change has a watermark
-// near operators.SinceEver. That counts as no watermark, or the reader would commit it, and later take it for a snapshot's.
+// near operators.SinceEver, before all real times. That counts as no watermark: such low values mark a table's snapshot
+// in a commit, so after a restart fromCommitted would shift the value far ahead, and all rows would be late.
 func Shift(watermark, shift int64) int64 {
 	switch {
 	case watermark < operators.SinceEver/2:

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// goneAfter is how long a writer without a committed watermark must have written nothing before it holds nothing back.
-	// It may be deleted or on another cluster, but it may also be hidden by ACLs, or in its first commit.
+	// goneAfter is how long a writer without a committed watermark must have written nothing before it holds nothing back:
+	// ten seconds. It may be deleted or on another cluster, but it may also be hidden by ACLs, or in its first commit.
 	goneAfter = 10 * time.Second
 	// retryMissedAfter is how seldom the log is asked about such a writer, since a broker logs each request that it denies.
 	retryMissedAfter = 2 * time.Second
