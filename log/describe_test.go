@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 
+	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/record"
 )
@@ -149,6 +150,10 @@ func quorumRequest(topic string, partition int32) *kmsg.DescribeQuorumRequest {
 func TestTheQuorumIsDescribed(t *testing.T) {
 	n, addr := newNode(t)
 	w := dial(t, addr)
+	testwait.Until(t, "the quorum's status to follow the image", func() bool {
+		p := ask[*kmsg.DescribeQuorumResponse](w, 0, quorumRequest("__cluster_metadata", 0)).Topics[0].Partitions[0]
+		return p.HighWatermark > int64(n.meta.Image().Index())
+	})
 	for v := range int16(3) {
 		resp := ask[*kmsg.DescribeQuorumResponse](w, v, quorumRequest("__cluster_metadata", 0))
 		p := resp.Topics[0].Partitions[0]

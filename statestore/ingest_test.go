@@ -48,14 +48,16 @@ func TestFaultsOfAnIngestion(t *testing.T) {
 			crashed <- fsys.CrashClone(rng)
 			return syscall.EIO
 		})
+		dirty := a.task.Stats().Dirty
 		err := a.task.Checkpoint(log.positions(2))
 		if fsys.Inject(nil); err != nil {
 			mustHaveNoTemporary(t, fsys)
 			if again := a.task.Checkpoint(log.positions(2)); !errors.Is(err, ErrDisk) || again == nil {
 				t.Fatalf("call %d fails: the checkpoint returns %v, and the next one %v", failing, err, again)
 			}
-			if a.task.Abort(); a.task.Err() == nil {
-				t.Fatalf("call %d fails: the next epoch could commit, although deleted keys are still on disk", failing)
+			// The fault can hit a compaction before the checkpoint begins, which then leaves all rows dirty.
+			if a.task.Abort(); a.task.Err() == nil && a.task.Stats().Dirty != dirty {
+				t.Fatalf("call %d fails with %v: the next epoch could commit, although deleted keys are still on disk", failing, err)
 			}
 		}
 		_ = s.Close() // it may repeat the error
