@@ -57,6 +57,21 @@ func TestRowsWaitForTheirWriterThroughARebalance(t *testing.T) {
 	}
 }
 
+// Behind a window, a reader waits for none of its out_of_order, so its clock starts at the newest window.
+func TestTheClockOfAReaderStartsAtItsWritersWatermark(t *testing.T) {
+	window := func(size time.Duration) liveVerb { return liveWindow{size, size, "on_close"} }
+	writer := liveFile{name: "writer", topics: []string{"in"}, partitions: 1, column: "at", workers: 1, verb: window(time.Second)}
+	reader := liveFile{
+		name: "reader", topics: []string{writer.output()}, partitions: 1, column: "window_start",
+		outOfOrder: 5 * time.Second, idle: time.Second, workers: 1, verb: window(4 * time.Second),
+	}
+	rows := steady{{time.Second, 0, "a"}, {time.Second, 0, "a"}}
+	s := liveScenario{[]liveFile{writer, reader}, []liveStep{startWorkers{stage: 0}, startWorkers{stage: 1}, rows, expect{clock: true}}}
+	if v := s.play(t); v != nil {
+		t.Errorf("%s\n\n%s", v.symptom, v.detail)
+	}
+}
+
 // A liveScenario has a reader, perhaps behind a writer. No worker runs at its beginning.
 type liveScenario struct {
 	files []liveFile

@@ -110,8 +110,13 @@ func (a audit) excuses(x liveResult, r liveRow) bool {
 
 // highestWatermark returns the highest one that the rows and the clock allow at a moment.
 func (a audit) highestWatermark(now time.Time) (highest time.Time) {
+	// A writer's window has set late rows aside, so its reader waits for no disorder. The reader's clock starts from there too.
+	outOfOrder := a.outOfOrder
+	if a.windows != nil {
+		outOfOrder = 0
+	}
 	for _, r := range a.input {
-		w := r.at.Add(-a.outOfOrder)
+		w := r.at.Add(-outOfOrder)
 		if a.hasClock() {
 			w = w.Add(max(0, now.Sub(r.arrived)-a.idle+time.Millisecond)) // records' timestamps are rounded down
 		}
@@ -119,8 +124,8 @@ func (a audit) highestWatermark(now time.Time) (highest time.Time) {
 			highest = w
 		}
 	}
-	// A writer's window has set late rows aside, so its reader takes that watermark as it is.
-	if a.windows != nil {
+	// With on_silence: wait, the reader passes its own rows, up to the writer's watermark.
+	if a.windows != nil && a.waits {
 		if w := a.windows.highestWatermark(now).Add(time.Microsecond - a.windows.verb.(liveWindow).size); w.After(highest) {
 			highest = w
 		}
