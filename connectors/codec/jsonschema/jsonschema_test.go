@@ -116,6 +116,14 @@ func TestReading(t *testing.T) {
 	}
 }
 
+func TestTimesFollowALayout(t *testing.T) {
+	tp := newTopic(t, `{'type':'object'}`)
+	got := tp.read("{at: timestamp}", map[string]any{"time_format": "%d/%m/%Y"}, `{'at':'04/03/2026'}`)
+	if want := `{"at":"2026-03-04T00:00:00Z"}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestAPinnedVersionGivesDefaults(t *testing.T) {
 	tp := newTopic(t, `{'properties': {'a': {'default': 'x'}, 'l': {'items': {'properties': {'n': {'default': 1}}}}}}`, `{'type': 'object'}`)
 	for payload, want := range map[string]string{

@@ -18,8 +18,8 @@ type Language struct {
 	Name         string // of the format
 	Type         string // as in codec.Schema
 	Summary, Doc string
-	// Fields are the options beyond the shared ones. An option's zero Value must mean its default, since a
-	// topic's key_format passes only some.
+	// Fields are the options beyond the shared ones, or in place of a shared one with the same name. An option's zero Value
+	// must mean its default, since a topic's key_format passes only some.
 	Fields []spec.Field
 
 	// NewReader and NewWriter check the options and columns, and touch neither network nor files.
@@ -73,9 +73,12 @@ type Encode func(dst []byte, b *columnar.Batch, row int32) ([]byte, error)
 
 // Format returns the language's format, for messages.
 func (l *Language) Format() *codec.Format {
+	shared := slices.DeleteFunc(slices.Clone(fields), func(f spec.Field) bool {
+		return slices.ContainsFunc(l.Fields, func(own spec.Field) bool { return own.Name == f.Name })
+	})
 	return &codec.Format{
 		Name: l.Name, Summary: l.Summary, Doc: l.Doc, Kinds: codec.Messages, Fallback: true,
-		Fields: slices.Concat(fields, l.Fields),
+		Fields: slices.Concat(shared, l.Fields),
 		Schema: l.needSchema, NewDecoder: l.newDecoder, NewEncoder: l.newEncoder,
 	}
 }
