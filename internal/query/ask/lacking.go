@@ -143,8 +143,11 @@ func (l *lacking) versionsOf(b *columnar.Batch) func(row int32) *versioned.Versi
 // needsNulls ends a run whose plan must be built again. The user gets its error if a part of the answer is already out.
 type needsNulls struct{ error }
 
-// checkLacking names the columns that rows have lacked so far. If their types rule that out, it returns needsNulls.
+// checkLacking returns needsNulls if rows have so far lacked a column whose type rules that out.
 func (r *run) checkLacking() error {
+	if r.env.Follow { // it has no end at which to give its notes
+		r.noteLacking()
+	}
 	for _, in := range r.readers {
 		if err := in.checkOwnLacking(); err != nil {
 			return err
@@ -159,16 +162,8 @@ func (r *run) checkOwnLacking() error {
 	}
 	var changed []string
 	for _, c := range r.lacking.columns {
-		if c.former.Load() > 0 {
-			r.note(fmt.Sprintf(incomplete+"%s was computed in another way before an edit, and the rows that have not been written again have those values", c.Name))
-		}
-		switch {
-		case c.rows.Load() <= 0:
-		case c.Type.Nullable:
-			r.note(lacksNote(c.Name))
-		default:
+		if c.rows.Load() > 0 && !c.Type.Nullable {
 			r.nullable = append(r.nullable, c.Name)
-			r.notes = append(r.notes, lacksNote(c.Name))
 			changed = append(changed, c.Name+": "+c.Type.Declaration()+"|null")
 		}
 	}
@@ -178,6 +173,20 @@ func (r *run) checkOwnLacking() error {
 	return needsNulls{question.Errorf(question.BadRow, "older records of %s lack values; ask again with %s", r.q.Source, r.spellTypes(changed...))}
 }
 
-func lacksNote(column string) string {
-	return fmt.Sprintf("older records lack %s, so it is null in the rows that have not been written again", column)
+// noteLacking names the columns in which rows have lacked a value, or had a former one. A query that ends calls it once,
+// after it has read, so that the order of the notes does not depend on the order of the batches.
+func (r *run) noteLacking() {
+	for _, in := range r.readers {
+		if in.lacking == nil {
+			continue
+		}
+		for _, c := range in.lacking.columns {
+			if c.former.Load() > 0 {
+				in.note(fmt.Sprintf(incomplete+"%s was computed in another way before an edit, and the rows that have not been written again have those values", c.Name))
+			}
+			if c.Type.Nullable && c.rows.Load() > 0 || slices.Contains(in.nullable, c.Name) {
+				in.note(fmt.Sprintf("older records lack %s, so it is null in the rows that have not been written again", c.Name))
+			}
+		}
+	}
 }

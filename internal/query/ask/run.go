@@ -193,6 +193,7 @@ func (r *run) read(ctx context.Context) error {
 	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services{r}, TempDir: r.env.TempDir,
 		Logger: Warnings(r.note), Rows: r.take, EndsEarly: r.sorter == nil && r.settings.Limit != question.NoLimit, Progress: r.progress})
 	r.summary.Read = r.rowsRead(stats)
+	r.noteLacking()
 	r.noteLosses(stats)
 	if err == nil {
 		err = cmp.Or(r.checkRead(r.summary.Read), r.checkLacking(), r.checkLiveTotals())
