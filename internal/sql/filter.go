@@ -34,7 +34,7 @@ func (f *filter) require(wanted columns) {
 
 func (f *filter) emit(e *emitter) *rows {
 	r := e.rowsFor(f.input, f.terms)
-	timed, plain := divide(f.terms, e.followsClock)
+	timed, plain := divide(slices.Concat(onlyNoRows(f.terms), f.terms), e.followsClock) // false comes first, since another term can fail
 	if plain != nil {
 		condition := must(e.env(r).Condition(chain("and", plain)))
 		r = e.add(&f.header, r, "where_"+f.label, "filter", condition.Text)

@@ -25,7 +25,7 @@ func (b *binder) group(input node, at syntax.Span, role string, keys, calls defi
 
 // push leaves all terms above the group, so that an edit of HAVING changes no state.
 func (g *group) push(terms []*expr) node {
-	g.input = g.input.push(nil)
+	g.input = g.input.push(onlyNoRows(terms))
 	if terms == nil {
 		return g
 	}

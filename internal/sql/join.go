@@ -40,7 +40,8 @@ func (j *join) push(terms []*expr) node {
 	if j.kind == "inner" {
 		on, terms = nil, slices.Concat(on, terms)
 	}
-	var toLeft, toRight, above []*expr
+	toLeft, toRight := onlyNoRows(terms), onlyNoRows(terms)
+	var above []*expr
 	j.terms = nil
 	for _, term := range on {
 		if j.kind != "full" && right.cover(term) {

@@ -121,6 +121,31 @@ func TestSubqueryWithTwoRowsFailsItsRow(t *testing.T) {
 	}
 }
 
+// A subquery with two rows failed a query whose LIMIT 0 asks for no row. PostgreSQL computes nothing below that limit.
+func TestNothingFailsBelowLimitZero(t *testing.T) {
+	const failing = "(SELECT id, (SELECT name FROM staff WHERE team = t.id) AS x FROM teams t)"
+	for query, want := range map[string]string{
+		"SELECT x FROM " + failing + " f ORDER BY x LIMIT 0":                                                          "",
+		"SELECT count(*) FROM (SELECT x FROM " + failing + " f GROUP BY x LIMIT 0) g":                                 "0",
+		"SELECT id FROM staff WHERE name::int > 0 LIMIT 0 OFFSET 1":                                                   "",
+		"SELECT ('x' || count(*))::int AS n FROM staff ORDER BY n LIMIT 0":                                            "",
+		"SELECT name::int FROM staff UNION SELECT name::int FROM teams LIMIT 0":                                       "",
+		"SELECT 1 FROM staff s FULL JOIN teams t ON s.name::int = t.name::int LIMIT 0":                                "",
+		"SELECT 1 FROM staff s, teams t WHERE s.name::int = t.name::int LIMIT 0":                                      "",
+		"SELECT rank() OVER (ORDER BY name::int) AS r FROM staff ORDER BY r LIMIT 0":                                  "",
+		"VALUES ((SELECT name FROM staff)) LIMIT 0":                                                                   "",
+		"SELECT (SELECT name::int FROM staff WHERE team = t.id LIMIT 0) FROM teams t WHERE id = 2":                    "NULL",
+		"WITH f AS " + failing + " SELECT 1 FROM f a JOIN f b USING (x) LIMIT 0":                                      "",
+		"WITH s AS (SELECT id FROM staff) SELECT count(*) FROM ((SELECT id FROM s LIMIT 0) UNION SELECT id FROM s) u": "6",
+	} {
+		for _, setting := range []string{"", ", table: id"} {
+			if got := strings.Join(answer(t, fmt.Sprintf(files, setting), query), "\n"); got != want {
+				t.Errorf("%s%s: got %q, want %q", query, setting, got, want)
+			}
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	script(t, "testdata/refusals.txt", *update, func(query string) []string {
 		_, err := plan(topics, query)

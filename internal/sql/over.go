@@ -36,7 +36,7 @@ func (b *binder) over(input node, calls definitions) node {
 }
 
 func (o *over) push(terms []*expr) node {
-	o.input = o.input.push(nil)
+	o.input = o.input.push(onlyNoRows(terms))
 	o.above = terms
 	return filtered(o, terms)
 }

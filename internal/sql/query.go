@@ -166,6 +166,9 @@ func (b *binder) limited(r relation, q *syntax.Query, partition []*expr) relatio
 		}
 		terms = append(terms, operator(at, "<=", position.column(), last))
 	}
+	if limit == 0 {
+		terms = append(terms, noRows(at))
+	}
 	r.plan = filtered(b.over(r.plan, calls), terms)
 	return r
 }

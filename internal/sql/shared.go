@@ -11,7 +11,8 @@ import (
 type shared struct {
 	input   node
 	readers int
-	terms   []*expr // of its only reader
+	idle    int     // how many readers take no rows
+	terms   []*expr // of its only reader, or else noRows if all readers are idle
 	wanted  columns
 	rows    *rows
 }
@@ -41,10 +42,15 @@ func (b *binder) read(s *shared) *reader {
 }
 
 func (r *reader) push(terms []*expr) node {
-	if r.source.readers > 1 {
+	s := r.source
+	if s.readers > 1 {
+		s.idle += len(onlyNoRows(terms))
+		if s.idle == s.readers {
+			s.terms = onlyNoRows(terms)
+		}
 		return filtered(r, terms)
 	}
-	r.source.terms = each(terms, func(term *expr) *expr { return renumber(term, r.ids) })
+	s.terms = each(terms, func(term *expr) *expr { return renumber(term, r.ids) })
 	return r
 }
 

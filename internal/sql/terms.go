@@ -32,6 +32,22 @@ func termsOf(x *expr) []*expr {
 	return []*expr{x}
 }
 
+// noRowsID tells the term of noRows from a written false, whose edit must change no state below a group.
+const noRowsID = -1
+
+// noRows returns the term of LIMIT 0. Each node also pushes it into all its inputs, so that no row can fail there.
+func noRows(at syntax.Span) *expr {
+	return &expr{Span: at, Kind: syntax.Bool, Text: "false", ID: noRowsID}
+}
+
+// onlyNoRows returns the first term that is of noRows, or nothing.
+func onlyNoRows(terms []*expr) []*expr {
+	if i := slices.IndexFunc(terms, func(term *expr) bool { return term.ID == noRowsID && term.Kind == syntax.Bool }); i >= 0 {
+		return []*expr{terms[i]}
+	}
+	return nil
+}
+
 // liftCommonTerms turns (a AND b) OR (a AND c) into a and b OR c, so that a can be the equality of a join.
 func liftCommonTerms(or *expr) []*expr {
 	branches := each(or.Args, termsOf)

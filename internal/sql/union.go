@@ -79,7 +79,7 @@ func operandsOf(s *syntax.SetOperation) []*syntax.Query {
 
 func (u *union) push(terms []*expr) node {
 	for i, b := range u.branches {
-		u.branches[i].plan = b.plan.push(nil)
+		u.branches[i].plan = b.plan.push(onlyNoRows(terms))
 	}
 	return filtered(u, terms)
 }

@@ -45,7 +45,7 @@ func (b *binder) values(q *syntax.Query, outer *names) relation {
 }
 
 func (v *values) push(terms []*expr) node {
-	v.input = v.input.push(nil)
+	v.input = v.input.push(onlyNoRows(terms))
 	return filtered(v, terms)
 }
 
