@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/expr-lang/expr/ast"
@@ -15,11 +16,18 @@ import (
 // maxShift is the largest constant that goes into ClockBound.Shift, so that MaxDepth of them cannot overflow.
 const maxShift = 1 << 56
 
+// zoneSetback is more than a zone moves its clock when summer time begins or ends.
+const zoneSetback = 3 * time.Hour
+
+// wallTime is the code with which SQL reads the timestamp $1 on the zone's clock, in microseconds since 1970.
+const wallTime = `int(date($1)) * 86400000000 + ((hour($1) * 3600 + minute($1) * 60 + second($1)) * 1000000 + (int($1) - unix($1, "s") * 1000000))`
+
 // risingFunctions rise with their first argument. The value is how long the result can stay below an earlier one: a
-// month before 29, 30 and 31 March is each time 28 February, and a local hour repeats when summer time ends.
+// month before 29, 30 and 31 March is each time 28 February, a local hour repeats when summer time ends, and a duration
+// that is added to a date can end in a skipped hour.
 var risingFunctions = map[string]time.Duration{
 	"date": 0, "timestamp": 0, "truncate": 0, "unix": 0, "from_unix": 0, "int": 0, "year": 0,
-	"add_months": 5 * 24 * time.Hour, "add_days": 3 * time.Hour,
+	"add_months": 5 * 24 * time.Hour, "add_days": zoneSetback, "duration": zoneSetback,
 }
 
 // mirrored holds the comparisons that can bound a time, each with the one for swapped operands.
@@ -164,7 +172,7 @@ func (s *solver) isolate(n ast.Node) (clock ast.Node, sign int64, others []adden
 			continue
 		}
 		sum, ok := n.(*ast.BinaryNode)
-		if !ok || sum.Operator != "+" && sum.Operator != "-" {
+		if !ok || sum.Operator != "+" && sum.Operator != "-" || wallOperand(n) != nil {
 			break
 		}
 		l, r, ok := s.inOneUnit(sum.Left, sum.Right)
@@ -205,7 +213,15 @@ func isCounted(k kind) bool { return k == kTime || k == kDate || k == kDuration 
 // setback returns the ClockBound.Setback of an expression, and refuses one that does not rise with now() alone.
 func (s *solver) setback(n ast.Node) (total time.Duration) {
 	for depth := 0; !isNow(n) && s.err == nil; depth++ {
+		if instant := wallOperand(n); instant != nil {
+			n, total = instant, total+zoneSetback
+			continue
+		}
 		name, args := calleeOf(n), slices.Clone(syntaxChildren(n))
+		// The greater of two rising values rises too. SQL takes the second instant of a repeated time in this way.
+		if name == "max" && len(args) == 2 && findNow(args[0]) != nil && findNow(args[1]) != nil && own.find(name) == nil {
+			return total + max(s.setback(args[0]), s.setback(args[1]))
+		}
 		setback, rises := risingFunctions[name]
 		rises = rises && own.find(name) == nil && !(name == "date" && len(args) == 3)
 		if sum, ok := n.(*ast.BinaryNode); ok {
@@ -214,19 +230,39 @@ func (s *solver) setback(n ast.Node) (total time.Duration) {
 				slices.Reverse(args)
 			}
 		}
-		if !rises || depth == MaxDepth || findNow(args[0]) == nil || !isCounted(s.kindOf(args[0])) {
+		if !rises || depth >= MaxDepth || findNow(args[0]) == nil || !isCounted(s.kindOf(args[0])) {
 			s.refuse(n, "now() can only be shifted by an amount of time, or rounded down")
 			break
 		}
 		if slices.ContainsFunc(args[1:], func(arg ast.Node) bool { return findNow(arg) != nil || len(s.compile(arg).reads) > 0 }) {
 			s.refuse(n, "the function around now() can take only constants; apply it to the row's time instead")
 		}
-		if s.kindOf(n) == kTime { // dates have no time of day that could begin again
+		if s.kindOf(n) != kDate { // dates have no time of day that could begin again
 			total += setback
 		}
 		n = args[0]
 	}
 	return total
+}
+
+// wallOperand returns the timestamp of which n is the wallTime, or nil. A let can name that timestamp.
+func wallOperand(n ast.Node) ast.Node {
+	if let, ok := n.(*ast.VariableDeclaratorNode); ok {
+		if name, ok := wallOperand(let.Expr).(*ast.IdentifierNode); ok && name.Value == let.Name {
+			return let.Value
+		}
+		return nil
+	}
+	date := ast.Find(n, func(n ast.Node) bool { return calleeOf(n) == "date" })
+	if date == nil {
+		return nil
+	}
+	instant := syntaxChildren(date)[0]
+	wall, err := own.parse(strings.ReplaceAll(wallTime, "$1", instant.String()))
+	if err != nil || wall.Node.String() != n.String() {
+		return nil
+	}
+	return instant
 }
 
 // compile returns the program of a part. After an error that is nil's.

@@ -58,6 +58,8 @@ func withNowFor(column string, n ast.Node) ast.Node {
 		}
 	case *ast.BinaryNode:
 		return binaryNode(withNowFor(column, n.Left), n.Operator, withNowFor(column, n.Right))
+	case *ast.VariableDeclaratorNode:
+		return &ast.VariableDeclaratorNode{Name: n.Name, Value: withNowFor(column, n.Value), Expr: n.Expr}
 	case *ast.BuiltinNode:
 		call := *n
 		call.Arguments = each(n.Arguments)

@@ -159,7 +159,7 @@ func (p *parser) clock() *Expr {
 	switch t.key {
 	case "current_time", "localtime":
 		refuse(t.Span, strings.ToUpper(t.key), timeHint)
-	case "current_date":
+	case "current_date", "localtimestamp":
 		e.Text = t.key
 	}
 	if !p.accept("(", ")") && p.is("(") {

@@ -211,7 +211,7 @@ func (t *translator) timeSeries(args []term) term {
 			within = "filter($1, # >= $2)"
 		}
 		all = t.build(within, all, to)
-		if !typ.Local || !t.needsWall(args...) || args[0].midnight && !t.oddZone() {
+		if !typ.Local || !t.needsWall() || args[0].midnight && !t.oddZone() {
 			return all
 		}
 		return t.mapElements(all, func(x term) term { return t.unlessSkipped(x, timeOfDay+" != $2", t.build(timeOfDay, from)) })

@@ -158,7 +158,7 @@ func (t *translator) call(name string, args ...term) term {
 		}
 		for i, x := range args {
 			if p := parameters[params[i]]; x.Untyped && params[i] != "any" || p.converts && x.Kind != p.Kind {
-				p.Local = params[i] == "timestamp" && t.needsWall(args...) && slices.ContainsFunc(args, func(x term) bool { return x.Local })
+				p.Local = params[i] == "timestamp" && t.needsWall() && slices.ContainsFunc(args, func(x term) bool { return x.Local })
 				args[i] = t.castTo(x, p.Type)
 			}
 		}

@@ -128,7 +128,7 @@ func (t *translator) castWith(x term, to Type, written syntax.Type) term {
 	case len(mods) > 0 && to.Kind == columnar.Timestamp && mods[0] >= 0 && mods[0] < 6:
 		step := columnar.PowersOfTen[6-mods[0]] // PostgreSQL rounds halves away from the year 2000
 		const rounded = "truncate($1 + duration($2 - int(year($1) < 2000)), duration($3))"
-		if to.Local && t.needsWall(x) {
+		if to.Local && t.needsWall() {
 			return t.skippable(t.build("int("+rounded+")", t.wallInUTC(x), integer(step/2), integer(step)))
 		}
 		return t.build(rounded, x, integer(step/2), integer(step)).like(to)
@@ -192,7 +192,7 @@ func (t *translator) castTo(x term, to Type) term {
 func (t *translator) textToLocal(x term) term {
 	const local = `len($1) <= 16 ? $1 : regex_extract($1, "^[^:]*[0-9:.]*(?: ?[AaPp][Mm])?")`
 	rough := t.build("timestamp("+local+")", x).like(localType)
-	if !t.needsWall(x) {
+	if !t.needsWall() {
 		return rough
 	}
 	wall := t.build(`$1 matches "^[0-9.]{9,}$" ? $2 : int(timestamp(`+local+`, "UTC"))`, x, t.wall(rough))

@@ -116,7 +116,7 @@ func (t *translator) in(x term, items []term) term {
 		}
 		return t.infix("or", tests...)
 	}
-	if x := all[0]; len(others) == 0 && (x.Kind == columnar.String || x.isWhole()) { // a set is searched once
+	if x := all[0]; len(others) == 0 && (x.Kind == columnar.String || x.isWhole()) || t.Clock && len(items) == 1 { // x is read once
 		return search(x)
 	}
 	return t.let(all[0], search)
@@ -159,6 +159,8 @@ func (t *translator) anyItem(op string, x term, items []term) term {
 		return boolean(false)
 	case op == "=":
 		return t.in(x, items)
+	case t.Clock && len(items) == 1: // a filter cannot follow a let
+		return t.compare(op, x, items[0])
 	}
 	return t.let(x, func(x term) term {
 		tests := make([]term, len(items))

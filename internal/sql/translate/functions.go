@@ -133,6 +133,7 @@ var table = []section{
 	{"The current time", clock, []function{
 		{"now, transaction_timestamp, statement_timestamp", "", (*translator).now,
 			"Also `current_timestamp`. In a query that keeps running it can only bound a row's time in `WHERE`."},
+		{"localtimestamp", "", (*translator).localNow, "The same without time zone, and without parentheses."},
 		{"current_date", "", (*translator).today, "Its day, written without parentheses."},
 	}},
 	{"Conversion", scalar, []function{

@@ -6,7 +6,6 @@ import (
 
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // A localTime has other forms of a computed timestamp without time zone, in a zone that changes its offset.
@@ -49,15 +48,17 @@ func (t *translator) oddZone() bool {
 	return odd
 }
 
-// needsWall reports whether a local time that comes from these terms needs a localTime. The current time of a
-// running query gets none, since a filter can follow it only while it rises.
-func (t *translator) needsWall(from ...term) bool {
+// needsWall reports whether a computed local time needs a localTime.
+func (t *translator) needsWall() bool {
 	changes, _ := t.zoneChanges()
-	return changes && t.err == nil && !(t.Clock && slices.ContainsFunc(from, func(x term) bool { return expr.ReadsClock(x.Code) }))
+	return changes && t.err == nil
 }
 
 // local returns the timestamp without time zone that has these forms.
 func (t *translator) local(l localTime) term {
+	if l.wall.current {
+		l.rough = t.lastInstant(l.wall)
+	}
 	l.rough = l.rough.like(localType)
 	named := l.wall
 	if wall, ok := known[int64](t, l.wall); ok {
@@ -94,11 +95,20 @@ func (t *translator) instant(wall term) term {
 	return t.build(`date("1970-01-01") + duration($1)`, wall)
 }
 
+// lastInstant is like instant, but gives the second instant of a time that the zone repeats at present, as PostgreSQL does.
+func (t *translator) lastInstant(wall term) term {
+	change, _ := time.Date(2039, 7, 1, 0, 0, 0, 0, t.Zone).ZoneBounds()
+	step := integer(stepAt(change).Abs().Microseconds())
+	return t.typed("max($1, $2 - $3)", []term{t.instant(wall), t.instant(t.infix("+", wall, step)), t.duration(step)})
+}
+
 // wall returns the microseconds since 1970 on the clock of a timestamp.
 func (t *translator) wall(x term) term {
 	switch {
 	case x.local != nil:
 		return x.local.wall
+	case x.Kind == columnar.Date && t.Clock: // a filter cannot follow a product
+		return t.build(`int(timestamp($1, "UTC"))`, x)
 	case x.Kind == columnar.Date:
 		return t.build("int($1) * 86400000000", x)
 	}
@@ -143,7 +153,7 @@ func (t *translator) withoutZone(x term) term {
 		rough = t.build("timestamp($1)", x)
 		rough.midnight = true
 	}
-	if !t.needsWall(x) || x.Kind == columnar.Date && !t.oddZone() {
+	if !t.needsWall() || x.Kind == columnar.Date && !t.oddZone() {
 		return rough.like(localType)
 	}
 	return t.local(localTime{t.wall(x), rough, x.Kind == columnar.Date})
@@ -155,7 +165,7 @@ func (t *translator) comparableTimes(terms []term, typ Type) []term {
 		return terms
 	}
 	open := slices.DeleteFunc(slices.Clone(terms), t.isFarFromChange)
-	byWall := typ.Local && t.needsWall(terms...) && len(open) >= min(2, len(terms))
+	byWall := typ.Local && t.needsWall() && len(open) >= min(2, len(terms))
 	for i, x := range terms {
 		terms[i] = x.rough()
 		if byWall {

@@ -57,6 +57,7 @@ type term struct {
 	months    *term             // of an interval that has some; Code is the rest
 	local     *localTime        // of some timestamps without time zone
 	midnight  bool              // of a timestamp: it is known to begin a day
+	current   bool              // it is computed from the current time
 	standIn   string            // code of the same type, if no column has that type; see typed
 	unwrapped *Text             // of an aggregate call with a condition: without its parentheses
 }
@@ -134,7 +135,7 @@ func (t *translator) typed(template string, args []term) term {
 	standIns := slices.Clone(args)
 	for i, a := range args {
 		t.storable(a)
-		x.fixed = x.fixed && a.fixed
+		x.fixed, x.current = x.fixed && a.fixed, x.current || a.current
 		if a.fixed {
 			continue
 		}
@@ -258,7 +259,7 @@ func (t *translator) let(x term, body func(term) term) term {
 	inner := body(term{Text: Text{Code: name}, Type: x.Type, at: x.at, binds: atom, simple: true, months: x.months})
 	t.lets--
 	text := Join([]Text{x.Wrap("(let "+name+" = ", ";"), t.storable(inner).Wrap("", ")")}, " ")
-	out := term{Text: text, Type: inner.Type, binds: atom}
+	out := term{Text: text, Type: inner.Type, binds: atom, current: x.current}
 	if x.fixed { // then the body may be a constant too
 		_, err := expr.Compile(text.Code, noColumns, expr.Options{Zone: t.Zone, Deterministic: true})
 		out.fixed = err == nil && !t.callsOwn

@@ -8,6 +8,7 @@ import (
 )
 
 // Templates for the microseconds of a timestamp since the full second, and since midnight and 1970 on the zone's clock.
+// A filter by the clock recognizes wallMicros by its text; see wallTime in package expr.
 const (
 	fraction   = `(int($1) - unix($1, "s") * 1000000)`
 	timeOfDay  = `((hour($1) * 3600 + minute($1) * 60 + second($1)) * 1000000 + ` + fraction + `)`
@@ -29,20 +30,29 @@ func (t *translator) inUTC() bool { return t.Zone.String() == "UTC" }
 func (t *translator) now([]term) term {
 	switch {
 	case !t.Now.IsZero():
-		return t.build("timestamp($1)", text(t.Now.UTC().Format("2006-01-02T15:04:05.999999Z")))
+		at := text(t.Now.UTC().Format("2006-01-02T15:04:05.999999Z"))
+		at.current = true
+		return t.build("timestamp($1)", at)
 	case t.Clock:
-		return term{Text: Text{Code: "now()"}, Type: timestampType, binds: atom, simple: true}
+		return term{Text: Text{Code: "now()"}, Type: timestampType, binds: atom, simple: true, current: true}
 	}
 	return t.unsupported(t.at, "the current time in this place of a query that keeps running",
 		"compare a row's time with it in WHERE or HAVING, as in at > now() - INTERVAL '1 hour', or group by a window; "+
 			"for FILTER or CASE, select the recent rows or groups in such a subquery, and LEFT JOIN that")
 }
 
+func (t *translator) localNow([]term) term {
+	if t.RoughLocalTimes {
+		return t.now(nil)
+	}
+	return t.withoutZone(t.now(nil))
+}
+
 func (t *translator) today([]term) term { return t.build("date($1)", t.now(nil)) }
 
 func (t *translator) makeLocal(args []term) term {
 	rough := t.build(makeTimestamp, args...).like(localType)
-	if !t.needsWall(args...) {
+	if !t.needsWall() {
 		return rough
 	}
 	return t.local(localTime{t.build(validClock+"int(date($1, $2, $3)) * 86400000000 + "+clockMicros, args...), rough, true})
@@ -88,7 +98,7 @@ func (t *translator) timeArithmetic(op string, a, b term) term {
 func (t *translator) shift(op string, x, by term) term {
 	rough := t.shiftInstant(op, x.rough(), by)
 	rough.midnight = (x.midnight || x.Kind == columnar.Date) && by.Days == onlyDays
-	if !rough.Local || !t.needsWall(x, by) || rough.midnight && !t.oddZone() {
+	if !rough.Local || !t.needsWall() || rough.midnight && !t.oddZone() {
 		return rough
 	}
 	wall := t.wall(x)
@@ -118,11 +128,11 @@ func (t *translator) shiftInstant(op string, x, by term) term {
 	switch {
 	case by.value == int64(0) && by.Days == onlyDays:
 		x = t.convert(x, typ)
-	case t.inUTC() || x.Kind == columnar.Date || by.Days == noDays && !typ.Local:
+	case t.inUTC() || x.Kind == columnar.Date || by.Days == noDays && (!typ.Local || x.current):
 		x = t.infix(op, x, t.duration(by))
 	case by.Days == onlyDays:
 		x = t.build("add_days($1, $2)", x, signed(t.days(by)))
-	case typ.Local:
+	case typ.Local && !x.current: // a filter cannot follow this code; shift corrects the other where the offset changes
 		x = t.build("date($1) + duration("+timeOfDay+" "+op+" $2)", x, by)
 	default:
 		x = t.let(by, func(by term) term {
@@ -233,7 +243,7 @@ var (
 func (t *translator) truncateTime(args []term) term {
 	unit, x := unitName(required[string](t, args[0])), args[1]
 	rough := t.truncateInstant(unit, x.rough(), args)
-	if !rough.Local || !t.needsWall(x) {
+	if !rough.Local || !t.needsWall() {
 		return rough
 	}
 	rough.midnight = units[unit].Micros == 0
@@ -281,8 +291,10 @@ func (t *translator) truncateInterval(args []term) term {
 
 func (t *translator) dateBin(args []term) term {
 	both, typ := t.unify(args[1], args[2])
-	if typ.Local && t.needsWall(both...) {
-		return t.skippable(t.build(`int(truncate(from_unix($2 - $3, "us"), $1)) + $3`, t.duration(args[0]), t.wall(both[0]), t.wall(both[1])))
+	if typ.Local && t.needsWall() {
+		origin := t.wall(both[1])
+		origin.simple = origin.simple || t.Clock // a filter cannot follow a let
+		return t.skippable(t.build(`int(truncate(from_unix($2 - $3, "us"), $1)) + $3`, t.duration(args[0]), t.wall(both[0]), origin))
 	}
 	return t.build("truncate($2 - duration(int($3)), $1) + duration(int($3))", t.duration(args[0]), both[0], both[1]).like(typ)
 }
@@ -316,7 +328,7 @@ func (t *translator) atTimeZone(args []term) term {
 	}
 	const clock = "(hour($1, $2) * 3600 + minute($1, $2) * 60 + second($1, $2)) * 1000000 + " + fraction
 	rough := t.build("date($1, $2) + duration("+clock+")", x, zone).like(localType)
-	if !t.needsWall(x) {
+	if !t.needsWall() {
 		return rough
 	}
 	return t.local(localTime{t.build("int(date($1, $2)) * 86400000000 + "+clock, x, zone), rough, true})

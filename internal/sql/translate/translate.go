@@ -34,6 +34,7 @@ type Legacy struct {
 	// ListedPercentiles makes percentile_disc collect a list.
 	ListedPercentiles bool
 	// RoughLocalTimes leaves a timestamp without time zone either instant of a repeated time, and moves a skipped one.
+	// It also makes localtimestamp a timestamptz.
 	RoughLocalTimes bool
 }
 

@@ -185,8 +185,10 @@ func TestLocalTimes(t *testing.T) {
 		{"Asia/Tokyo", "at::timestamp", false, "at"},
 		{"Europe/Berlin", "at::timestamp", true, "at"},
 		{"Europe/Berlin", "at AT TIME ZONE 'UTC'", false, skipped},
-		// A filter can follow the clock only through functions that rise.
-		{"Europe/Berlin", "at::timestamp > now()::timestamp - INTERVAL '1 day'", false, "at > add_days(now(), -1)"},
+		{"Europe/Berlin", "at::timestamp > now()::timestamp - INTERVAL '1 day'", true, "at > add_days(now(), -1)"},
+		{"Europe/Berlin", "at > localtimestamp - INTERVAL '1 hour'", true, `at > now() - duration("1h")`},
+		{"Asia/Tokyo", "at > localtimestamp - INTERVAL '1 hour'", false, `at > now() - duration("1h")`},
+		{"Asia/Tokyo", "localtimestamp AT TIME ZONE 'UTC'", false, `timestamp(format_time(now(), "%F %T.%f"), "UTC")`},
 	} {
 		env, tree := parse(t, schemaOf(t), c.sql)
 		env.Zone, _ = calendar.Zone(c.zone)
