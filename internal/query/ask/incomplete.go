@@ -94,8 +94,8 @@ func (r *run) trimmedNote() string {
 	if t == nil || len(t.trimmed) == 0 || r.hasNewest() {
 		return ""
 	}
-	var first int64                                                                        // the latest time of a partition's first row
-	known := r.declared.Key == nil || t.sink != nil && t.sink.Windows != "" && r.canSeek() // other tables change in any order
+	var first int64 // the latest time of a partition's first record
+	known := r.isInOrderOfTime()
 	for partition := range t.trimmed {
 		at, seen := r.times.firstOf(partition)
 		first, known = max(first, at), known && seen
@@ -111,6 +111,11 @@ func (r *run) trimmedNote() string {
 		return note + ", so rows up to " + question.TimeText(time.UnixMicro(first)) + " can be missing"
 	}
 	return note + ", so rows can be missing"
+}
+
+// isInOrderOfTime reports whether the topic's records roughly follow their times. Tables without windows change in any order.
+func (r *run) isInOrderOfTime() bool {
+	return r.declared.Key == nil || r.sink() != nil && r.sink().Windows != "" && r.canSeek()
 }
 
 // hasNewest reports whether the query has asked for some of the newest rows, and has got them all.

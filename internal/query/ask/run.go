@@ -98,7 +98,8 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 		}
 		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
 			for _, in := range r.readers {
-				in.observeOutsideSpan(ctx)
+				in.observeOutsideSpan()
+				in.observeFirstRecords(ctx)
 			}
 			r.noteWindows()
 			for _, in := range r.readers {

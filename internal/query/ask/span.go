@@ -1,8 +1,6 @@
 package ask
 
 import (
-	"context"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -76,8 +74,8 @@ func (p *Plan) readsSpan() bool {
 }
 
 // observeOutsideSpan tells the notes what they would have learned from the rows outside the span: that there are any,
-// how far the pipeline has come, and where a topic begins that has deleted records.
-func (r *run) observeOutsideSpan(ctx context.Context) {
+// and how far the pipeline has come.
+func (r *run) observeOutsideSpan() {
 	if !r.readsSpan() {
 		return
 	}
@@ -97,12 +95,6 @@ func (r *run) observeOutsideSpan(ctx context.Context) {
 		}
 		if w.recordTime != "" && r.q.Time == "" {
 			w.lead = max(w.lead, newest.Time-newest.Written)
-		}
-	}
-	if w.offset != "" {
-		head, _ := t.bothProbes()
-		if seen := r.probeTimes(ctx, head); seen != nil {
-			maps.Copy(w.firsts, seen.firsts)
 		}
 	}
 }

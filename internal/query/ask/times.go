@@ -88,7 +88,7 @@ const maxRereadRows = 200_000
 // file that is small, or of which a range has left rows unread. It serves only notes, so it ignores errors.
 func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 	observe := func(t *topicInput) {
-		if seen := p.probeTimes(ctx, t); seen != nil {
+		if seen := p.probeTimes(ctx, t, false); seen != nil {
 			p.times.include(seen.first, seen.last, seen.lead, seen.lag)
 		}
 	}
@@ -102,8 +102,21 @@ func (p *Plan) observeSource(ctx context.Context, read, unread int64) {
 	}
 }
 
+// observeFirstRecords finds where a topic begins that has deleted records, unless the query has surely seen that. Held
+// rows can lack the first record. So can a table, in which a later record may have replaced it.
+func (r *run) observeFirstRecords(ctx context.Context) {
+	if r.times.offset == "" || !r.isInOrderOfTime() || r.declared.Key == nil && !r.readsSpan() {
+		return
+	}
+	head, _ := r.topic.bothProbes()
+	if seen := r.probeTimes(ctx, head, true); seen != nil {
+		maps.Copy(r.times.firsts, seen.firsts)
+	}
+}
+
 // probeTimes reads the times of some of a topic's records, or of the plan's file if t is nil. It returns nil if it cannot.
-func (p *Plan) probeTimes(ctx context.Context, t *topicInput) *timeWatch {
+// With replaced, it includes the records that later ones replace.
+func (p *Plan) probeTimes(ctx context.Context, t *topicInput, replaced bool) *timeWatch {
 	probe := *p
 	probe.topic = t
 	probe.sql = nil
@@ -112,6 +125,7 @@ func (p *Plan) probeTimes(ctx context.Context, t *topicInput) *timeWatch {
 	probe.env.Progress = nil
 	probe.env.Note = nil
 	probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
+	probe.q.Records = replaced
 	probe.settings.To = time.Time{}
 	if probe.build() != nil {
 		return nil
