@@ -102,7 +102,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 
 // hasDroppedRows reports whether an operator may have had rows even if its state is empty.
 func (p *planner) hasDroppedRows(n *dsl.Node) bool {
-	return p.last.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n)
+	return p.last.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n) || p.needsEmittedRows(n)
 }
 
 func (s *OperatorState) set(c change, reason string) {
