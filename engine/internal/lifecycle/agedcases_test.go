@@ -43,7 +43,32 @@ func TestAgingCases(t *testing.T) {
 	dropsAll := deployment{revision: changeFilter(expr{"v", ">", int64(1)})}
 	daysBest := part{name: "best", from: []string{"early"}, verb: top{rows: 1, by: []string{"window_start"}, order: []string{"newest"}}}
 	movesEarly := changePart("early", func(p *part) { p.moves++ })
+	// The filter drops the last row, so all windows of six hours are emitted, while their day is open.
+	emptied := until(3)
+	emptied.closing[0].values["v"] = nil
+	quarters := counting("closed", window{kind: "tumbling", size: 6 * hour, step: 6 * hour}, false, "g")
+	withValues := blueprint{filter: expr{"v", ">", int64(0)}, parts: []part{quarters}}
 	for story, l := range map[string]life{
+		"a day lacked the rows of shorter windows that had left the state empty": {
+			file:  withValues,
+			steps: []step{emptied, deployment{revision: reshape(closed)}, until(4), until(5)},
+		},
+		"the same, while those rows were gone": {
+			file:  withValues,
+			steps: []step{emptied, trim{[]string{"s1"}, 1}, deployment{revision: reshape(closed), rebuildsAll: true, answer: answerConsent}, until(4), until(5)},
+		},
+		"the same, with a drop": {
+			file:  withValues,
+			steps: []step{emptied, deployment{revision: reshape(closed), answer: answerDrop}, until(4), until(5)},
+		},
+		"the model could not evaluate a filter of a column that had become an average": {
+			file: blueprint{parts: []part{
+				withCall("max"),
+				{name: "some", from: []string{"early"}, verb: filter{expr{"c1", ">", int64(0)}}},
+				{name: "best", from: []string{"some"}, verb: daysBest.verb},
+			}},
+			steps: []step{until(3), deployment{revision: reshape(withCall("avg"))}},
+		},
 		"a rewind ended the loss of a day that was final, and partial": {
 			file:  blueprint{parts: []part{total}},
 			steps: []step{until(3), deployment{revision: addParts(counting("early", daily, true, "k"))}, until(4), agedRewind{to: 4*day + 8*hour}},

@@ -196,6 +196,9 @@ func (f blueprint) isValid() bool {
 		if slices.ContainsFunc(p.calls(), func(c computed) bool { return slices.Contains(ports[p.from[0]].names(other), c.argument) }) {
 			return true // and computes with no averages
 		}
+		if only, ok := p.verb.(filter); ok && slices.Contains(ports[p.from[0]].names(other), only.where.column) {
+			return true // and compares none
+		}
 		return len(p.from) == 2 && !slices.Equal(ports[p.from[right]].key, []string{"k"}) || !p.hasState() && len(f.behind(p.name)) == 1
 	})
 }
