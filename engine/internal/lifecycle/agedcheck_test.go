@@ -369,7 +369,7 @@ func (v verdict) checkLosses() {
 		return
 	}
 	for _, name := range v.file.upstream(v.part.name) {
-		if slices.ContainsFunc(v.career(name).shortfalls, func(s shortfall) bool { return s.spreads }) {
+		if slices.ContainsFunc(v.career(name).shortfalls, func(s shortfall) bool { return s.spreads || s.byWindow && name == v.part.name }) {
 			return
 		}
 	}

@@ -135,6 +135,10 @@ func (p *past) recordKept(was, part part, policy engine.StatePolicy) {
 	if part.moves > was.moves && a.window.kind == "" && p.file.forgets(part.name) && end != never {
 		p.fallShort(part, shortfall{gapEnd: end, byWindow: true})
 	}
+	if part.moves > was.moves && a.window.kind == "" && p.file.forgets(part.name) && p.mixesFilters(part.name) {
+		// The final windows of a former filter are a gap too.
+		p.fallShort(part, shortfall{gapEnd: p.watermark - p.file.windowOf(part.name).window.size, byWindow: true})
+	}
 	for _, call := range addedCalls(was, part) {
 		c.calls[call.name] = p.now
 		s := shortfall{column: call.name, gapEnd: end, spreads: end != never}
@@ -155,6 +159,15 @@ func (p *past) recordKept(was, part part, policy engine.StatePolicy) {
 			c.shortfalls = nil
 		}
 	}
+}
+
+// mixesFilters reports whether a windowed aggregate before a part has run with a former filter, and was not rebuilt since.
+func (p *past) mixesFilters(name string) bool {
+	return slices.ContainsFunc(p.file.upstream(name), func(name string) bool {
+		part, c := p.file.part(name), p.career(name)
+		return part != nil && part.aggregate().window.kind != "" &&
+			slices.ContainsFunc(p.filters[c.rebuilt:], func(e filterEdit) bool { return e.step > c.born })
+	})
 }
 
 // unmask records consent to the values of calls that were added over a gap.
