@@ -53,6 +53,7 @@ type Epoch struct {
 	mustCommit     bool              // names, fingerprints or the like have changed, so commit even without input
 	upstreamHashes map[string]string // see Record.UpstreamHashes
 	formerGrids    map[string]int64  // see Record.FormerGrids
+	ledgerShapes   map[string]uint64 // see Record.LedgerShapes
 	stale          Verdicts          // see Record.Stale
 	Fingerprints   *Fingerprints     // as the next epoch records them
 

@@ -129,7 +129,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		Emitted: o.emitted, Ended: o.ended, UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
 		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.Handles) + o.markCount(), Unfinished: o.Unfinished, EndFlush: o.EndFlush,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
-		Outboxes: o.Outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
+		Outboxes: o.Outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, LedgerShapes: c.ledgerShapes, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
 		Compactions: c.compactions, AtMs: o.began.UnixMilli(), Reads: c.reads(), Outdates: c.Outdates(),
 	}
 	r.Highest = o.addIndexes()

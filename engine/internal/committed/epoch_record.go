@@ -84,6 +84,8 @@ type Record struct {
 	Lacking []string `json:"lacking,omitempty"`
 	// Ledgers is set if a sink's ledger has entries.
 	Ledgers bool `json:"ledgers,omitempty"`
+	// LedgerShapes holds the hash of the first shape of each stream that has a ledger, by its sink's stable name; see LedgerSalt.
+	LedgerShapes map[string]uint64 `json:"ledger_shapes,omitempty"`
 	// Unfinished holds the operators that have steps left, by stable name.
 	Unfinished map[string]Unfinished `json:"unfinished,omitempty"`
 	// EndFlush is set if the end-of-input flush has steps left.

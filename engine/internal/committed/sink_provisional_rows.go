@@ -1,6 +1,14 @@
 package committed
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/millrace/millrace/dsl"
+)
 
 // Before sinks had ledgers, an end-of-input flush wrote the hashes of its rows to the splits topic. The first epoch of
 // this release turns these hashes into entries of the ledgers; see package ledger.
@@ -36,6 +44,28 @@ func (c *Epoch) loadLedgers(log *Recorded) {
 			c.HasLedgers, c.Provisional[sink] = true, rows
 		}
 	}
+	c.ledgerShapes = map[string]uint64{}
+	for _, n := range c.plan.Graph.Nodes {
+		if n.Kind == dsl.Sink && n.Table == nil && (c.HasLedgers || c.plan.FillsLedgers()) {
+			c.ledgerShapes[c.StableName(n)] = cmp.Or(log.Epoch.LedgerShapes[c.StableName(n)], shapeOf(n))
+		}
+	}
+}
+
+// LedgerSalt returns what a stream's ledger mixes into the hashes of rows, which cover only values. Equal values are another
+// result under other column names or on another grid of windows. The salt is 0 for the first shape that was recorded, so the
+// ledgers of earlier releases stay valid.
+func (c *Epoch) LedgerSalt(sink *dsl.Node) uint64 {
+	return c.ledgerShapes[c.StableName(sink)] ^ shapeOf(sink)
+}
+
+// shapeOf returns a hash of a sink's column names, and of the grids of its windows.
+func shapeOf(sink *dsl.Node) uint64 {
+	var grids []string
+	for _, w := range sink.Dating.Windows {
+		grids = append(grids, w.Op.Timing.Grid)
+	}
+	return xxh3.HashString(fmt.Sprintf("%q %q", sink.Schema.Names(), grids))
 }
 
 // RetireProvisional overwrites the provisional records with empty records, and reports whether there were any.

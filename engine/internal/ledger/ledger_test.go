@@ -195,7 +195,7 @@ func TestStreamGetsEachRowOnce(t *testing.T) {
 		}
 		for endFlush := range uint64(20) {
 			book := open(t, task)
-			l := book.Stream("out")
+			l := book.Stream("out", 0)
 			push(l, final)
 			commit(t, task)
 			want := maps.Clone(final)
@@ -222,7 +222,7 @@ func TestStreamGetsEachRowOnce(t *testing.T) {
 func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 	task := newTask(t, 1<<20)
 	book := open(t, task)
-	l := book.Stream("out")
+	l := book.Stream("out", 0)
 	book.BeginEndFlush(1)
 	_, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
 	must(t, err)
@@ -230,7 +230,7 @@ func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 	must(t, err)
 	commit(t, task)
 
-	l = open(t, task).Stream("out")
+	l = open(t, task).Stream("out", 0)
 	if outdated, done, err := l.Expire(20); outdated != 1 || !done || err != nil {
 		t.Errorf("%d rows are outdated (%v), want the one before the watermark", outdated, err)
 	}
@@ -243,10 +243,10 @@ func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 
 func TestLedgersOfRemovedSinksAreDropped(t *testing.T) {
 	task := newTask(t, 1<<20)
-	must(t, open(t, task).Stream("old").Adopt(map[uint64]int{7: 2}))
+	must(t, open(t, task).Stream("old", 0).Adopt(map[uint64]int{7: 2}))
 	commit(t, task)
 	book := open(t, task)
-	book.Stream("new")
+	book.Stream("new", 0)
 	if book.DropUnopened(); !book.Empty() {
 		t.Error("the ledger of the removed sink is still there")
 	}

@@ -26,6 +26,7 @@ const (
 // rows, but the sink need not get them twice.
 type Stream struct {
 	entries
+	salt     uint64 // changes the hash of every row
 	rows     tablerows.Encoder
 	keys     statestore.Keys
 	held     atomic.Int64                // see HoldBack
@@ -36,9 +37,9 @@ type Stream struct {
 	earliest, keeps int64
 }
 
-// Stream returns the ledger of a stream's sink.
-func (b *Book) Stream(name string) *Stream {
-	return &Stream{entries: b.entries(streamSpace, name), earliest: columnar.MinTime, keeps: columnar.MaxTime}
+// Stream returns the ledger of a stream's sink. A row matches only the entries that were made with the same salt.
+func (b *Book) Stream(name string, salt uint64) *Stream {
+	return &Stream{entries: b.entries(streamSpace, name), salt: salt, earliest: columnar.MinTime, keeps: columnar.MaxTime}
 }
 
 // Filter returns b without the rows that the sink already has.
@@ -133,7 +134,7 @@ func (s *Stream) encode(b *columnar.Batch) {
 		if b.EventTime != nil { // the event time tells equal rows of different windows apart
 			h = bits.RotateLeft64(h, 32) ^ uint64(b.EventTime[i])*0x9e3779b97f4a7c15
 		}
-		s.addKey(h)
+		s.addKey(h ^ s.salt)
 	}
 }
 

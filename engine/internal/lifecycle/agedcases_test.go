@@ -49,6 +49,18 @@ func TestAgingCases(t *testing.T) {
 	quarters := counting("closed", window{kind: "tumbling", size: 6 * hour, step: 6 * hour}, false, "g")
 	withValues := blueprint{filter: expr{"v", ">", int64(0)}, parts: []part{quarters}}
 	for story, l := range map[string]life{
+		"a provisional window was not written under its new key, which had the same value": {
+			file:  blueprint{bounded: true, parts: []part{closed}},
+			steps: []step{until(3), deployment{revision: reshape(counting("closed", daily, false, "k"))}, until(5)},
+		},
+		"a provisional window was not written for its new grid, so queries left it out": {
+			file:  blueprint{bounded: true, parts: []part{counting("closed", window{kind: "hopping", size: day, step: 12 * hour}, false, "g")}},
+			steps: []step{until(3), deployment{revision: reshape(closed)}, queriesFrom(3 * day)},
+		},
+		"the model expected the final windows of a former filter in the new topic of a ranking": {
+			file:  blueprint{parts: []part{withCall("max"), daysBest}},
+			steps: []step{until(3), dropsAll, deployment{revision: changePart("best", func(p *part) { p.moves++ })}},
+		},
 		"a day lacked the rows of shorter windows that had left the state empty": {
 			file:  withValues,
 			steps: []step{emptied, deployment{revision: reshape(closed)}, until(4), until(5)},

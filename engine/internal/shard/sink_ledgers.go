@@ -65,7 +65,7 @@ func (l *ledgers) open(backend *state.Backend) error {
 		case n.Table != nil:
 			l.tables[n] = book.Table(l.last.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
 		default:
-			l.streams[n] = book.Stream(l.last.StableName(n))
+			l.streams[n] = book.Stream(l.last.StableName(n), l.last.LedgerSalt(n))
 			if err := l.streams[n].Adopt(l.last.Provisional[l.last.StableName(n)].Known); err != nil {
 				return fmt.Errorf("sink %s: %w", n.Name, err)
 			}
