@@ -41,6 +41,14 @@ func (t Target) higher(other Target) Target {
 	return t
 }
 
+// lower returns the lower of two targets, or t if they are equal.
+func (t Target) lower(other Target) Target {
+	if other.watermark < t.watermark && t.reason != 0 {
+		return other
+	}
+	return t
+}
+
 // IdleAdvance is how far a watermark has last moved because its input had paused. The zero value is no advance.
 type IdleAdvance struct{ From, To int64 }
 

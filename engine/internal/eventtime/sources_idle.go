@@ -45,15 +45,21 @@ func (g *group) silentTarget(s *source) Target {
 	}
 }
 
-// claimIdleAdvance returns how far an idle split goes now towards its IdleTarget of a step ago. A silent source advances with
-// all its splits or with none, since a row between their steps could be late for a result that nothing has closed. So the
-// advance is claimed for the whole source, and Sources.BeginRead makes the other splits catch up.
-func (s *source) claimIdleAdvance(target Target, now time.Time) Target {
+// claimIdleAdvance records that a split of the source goes to a target. A silent source advances with all its splits or
+// with none, since a row between their steps could be late for a result that nothing has closed. The same holds for the
+// sources of a silent group. So the advance is claimed for them all, and Sources.BeginRead makes their splits catch up.
+func (s *source) claimIdleAdvance(target Target) {
 	if !s.silent() {
-		return Target{min(target.watermark, s.mayFollow(&s.splitSet, now)), OtherSplits}
+		return
 	}
 	s.claimed = s.claimed.higher(target)
-	return target
+	for _, g := range s.groups {
+		for _, other := range g.sources {
+			if g.silent() && !other.waits && !other.table && !other.bounded {
+				other.claimed = other.claimed.higher(g.silentTarget(other).lower(target))
+			}
+		}
+	}
 }
 
 // mayFollow returns how far an idle split of the source may follow the rows of some splits.

@@ -76,8 +76,10 @@ func (all *Sources) EndRead(s *Split, r Read, now time.Time) (requests Requests)
 		s.followAtOnce(now, idleTarget)
 	default:
 		s.startAfterFastClock(now)
-		if to := s.previousSample(now, idleTarget); to.above(s.watermark) {
-			s.raise(p.source.claimIdleAdvance(to, now))
+		previous := s.previousSample(now, idleTarget)
+		if to := previous.lower(s.sample); to.above(s.watermark) { // the new sample is lower if some input has resumed
+			p.source.claimIdleAdvance(to)
+			s.raise(to)
 		}
 	}
 	return requests
