@@ -67,6 +67,6 @@
 // # Tests
 //
 // plan_test.go and backfill_graph_test.go test decisions. Most tests run whole pipelines in package engine, such as
-// rebuild_test.go, columns_test.go, refresh_test.go and rewindchain_test.go. Package engine/internal/lifecycle checks
+// rebuild_test.go, columns_test.go, refresh_test.go and rewind_chain_test.go. Package engine/internal/lifecycle checks
 // random edits and rewinds against a model.
 package upgrade

@@ -185,6 +185,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 	}
 	defer func() { err = errors.Join(err, again.shard.State.Discard()) }()
 	renewed.bound(again)
+	lowered := r.lowerEnds(again)
 	for key, c := range r.positions {
 		end := c.to
 		if r.atPoint() && !r.plan.IsTableSource(c.source) {
@@ -216,6 +217,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(*shard.Shard, []dataf
 	if err != nil {
 		return err
 	}
+	renewed.addLowered(lowered, again.shard.Last)
 	moved := renewed.finish()
 	for _, c := range r.positions {
 		moved = append(moved, r.report(c, again.shard.Last))

@@ -62,6 +62,7 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 		}
 		all = append(all, s)
 	}
+	r.lowerWatermarks()
 	if err := r.planGaps(ctx, splits); err != nil {
 		return err
 	}
