@@ -73,7 +73,7 @@ func (s *stage) rowsOf(topics ...string) (rows []liveRow) {
 // check returns the first violation, or nil. The sink must have the results that are due at a watermark.
 func (a audit) check(watermark time.Time) *violation {
 	for _, r := range a.late {
-		if !slices.ContainsFunc(a.want, func(x liveResult) bool { return a.excuses(x, r) }) {
+		if !slices.ContainsFunc(a.want, func(x liveResult) bool { return a.excuses(x, r) || a.meetsUnevenStep(x, r) }) {
 			return newViolation("an ordered row is late", "%s has dropped row %d", a.name, r.id)
 		}
 	}
@@ -106,6 +106,15 @@ func (a audit) excuses(x liveResult, r liveRow) bool {
 		return false
 	}
 	return written.Sub(r.arrived) <= inFlight
+}
+
+// meetsUnevenStep reports whether r arrived just after the clock had passed x. Several workers take that step up to a second apart.
+func (a audit) meetsUnevenStep(x liveResult, r liveRow) bool {
+	if a.workers == 1 || !a.hasClock() || !x.due.After(r.at) || r.arrived.Sub(x.last.arrived) < a.idle {
+		return false
+	}
+	passed := func(ago time.Duration) bool { return !x.due.After(a.highestWatermark(r.arrived.Add(-ago))) }
+	return passed(time.Millisecond) && !passed(inFlight+time.Second)
 }
 
 // highestWatermark returns the highest one that the rows and the clock allow at a moment.
@@ -146,7 +155,11 @@ func (a audit) leastWatermark() time.Time {
 	if len(newest) < len(a.topics) || a.idle == 0 && len(newest) < len(a.topics)*a.partitions {
 		return origin
 	}
-	return slices.MinFunc(slices.Collect(maps.Values(newest)), time.Time.Compare).Add(-a.outOfOrder)
+	disorder := a.outOfOrder
+	if writer := a.world.stages[0]; a.windows == nil { // a copy passes on the disorder that it allows
+		disorder = max(disorder, writer.outOfOrder)
+	}
+	return slices.MinFunc(slices.Collect(maps.Values(newest)), time.Time.Compare).Add(-disorder)
 }
 
 // tell adds the rows and results to the story.
