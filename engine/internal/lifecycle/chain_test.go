@@ -106,14 +106,15 @@ func (w *chainWorld) finish() {
 	for _, name := range sortedKeys(w.partitions) {
 		for split := 0; split < w.partitions[name] && w.chain.isInput(name); split++ {
 			n := int64(len(last))
-			last = append(last, chainRecord(name, split, 1000+n, fmt.Sprint("z", n), 1, 2*firstTime+n))
+			at := 2*firstTime + 1 + n // on a window's start, the row would tie with that window's result
+			last = append(last, chainRecord(name, split, 1000+n, fmt.Sprint("z", n), 1, at))
 		}
 	}
 	inflow{rows: last}.play(w)
 	catchUp{}.play(w)
 	time.Sleep(inFlight) // a row that is written twice can follow those that are due
 	w.await()
-	w.checkQueries()
+	w.awaitCheck(w.checkQueries)
 }
 
 func chainRecord(topic string, split int, id int64, k string, v, at int64) record {

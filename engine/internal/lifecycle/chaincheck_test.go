@@ -65,9 +65,12 @@ func (w *chainWorld) noteRewind(files []int) {
 }
 
 // await waits until every topic has the rows that are due.
-func (w *chainWorld) await() {
+func (w *chainWorld) await() { w.awaitCheck(w.checkSafety) }
+
+// awaitCheck waits until a check finds no violation.
+func (w *chainWorld) awaitCheck(find func() *violation) {
 	for began := time.Now(); ; time.Sleep(glance + time.Since(began)/4) {
-		v := w.checkSafety()
+		v := find()
 		if v == nil {
 			return
 		}
@@ -148,7 +151,8 @@ func (w *chainWorld) checkOutput(topic string, p chainPort) *violation {
 }
 
 // checkQueries checks the records that the exact marks of rewinds leave to queries. They have nothing of a bad deploy.
-func (w *chainWorld) checkQueries() {
+// It returns a violation for rows that are missing, since a topic whose outdated records satisfy await may still get them.
+func (w *chainWorld) checkQueries() (first *violation) {
 	ports := w.chain.model(w.input, w.partitions, w.unread)
 	for file := range w.rewound {
 		for _, s := range must(outputs.Read(w.ctx, w.client.Cluster(), fileName(file))).Sinks {
@@ -162,12 +166,18 @@ func (w *chainWorld) checkQueries() {
 					got[showChainRow(m.value)]++
 				}
 			}
-			if lacks, surplus := p.bagOf(p.due).minus(got), got.minus(p.bagOf(p.rows)); lacks != nil || surplus != nil {
-				w.fail(newViolation("a query after a rewind is wrong", "with the marks %s, %s lacks\n%s\nand should not have\n%s",
-					must(json.Marshal(s.Rewinds)), s.Topic, lines(lacks), lines(surplus)))
+			lacks, surplus := p.bagOf(p.due).minus(got), got.minus(p.bagOf(p.rows))
+			v := newViolation("a query after a rewind is wrong", "with the marks %s, %s lacks\n%s\nand should not have\n%s",
+				must(json.Marshal(s.Rewinds)), s.Topic, lines(lacks), lines(surplus))
+			switch {
+			case surplus != nil:
+				w.fail(v)
+			case lacks != nil && first == nil:
+				first = v
 			}
 		}
 	}
+	return first
 }
 
 func (m message) isOutdatedBy(mark outputs.Mark) bool {
