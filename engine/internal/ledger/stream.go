@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
@@ -99,15 +100,25 @@ func countProvisional(entry []uint64, endFlush uint64, b *columnar.Batch, row in
 	if entry[seenIn] != endFlush {
 		entry[seenIn], entry[copiesSeen] = endFlush, 0
 	}
-	entry[eventTime] = uint64(columnar.MaxTime)
-	if b.EventTime != nil {
-		entry[eventTime] = uint64(b.EventTime[row])
-	}
+	entry[eventTime] = uint64(eventTimeOf(b, row))
 	if entry[copiesSeen]++; entry[copiesSeen] <= entry[copiesWritten] {
 		return false
 	}
 	entry[copiesWritten]++
 	return true
+}
+
+// eventTimeOf returns a row's event time, or MaxTime if that is unknown. An error row has the failed row's time in a column.
+func eventTimeOf(b *columnar.Batch, row int32) int64 {
+	if b.EventTime != nil {
+		return b.EventTime[row]
+	}
+	if b.Schema == dsl.ErrorSchema {
+		if times := b.Cols[b.Schema.Index("time")]; times != nil && !times.IsNull(int(row)) {
+			return columnar.Int64s(times)[row]
+		}
+	}
+	return columnar.MaxTime
 }
 
 // countDown makes one provisional copy of the row with key i final. It returns true if no copy was left, so that the sink

@@ -33,6 +33,7 @@ func TestRegressions(t *testing.T) {
 		return a
 	}
 	sessions := aggregate{compute: []computed{{name: "n", function: "count"}}, window: window{kind: "session", size: 8 * second}}
+	sessionSums := aggregate{compute: []computed{{name: "n", function: "sum", argument: "v"}}, window: sessions.window}
 	var manyEpochs arrive // of sessions with five rows
 	for i := range int64(9000) {
 		manyEpochs = append(manyEpochs, click(10+i, i+i/5*10, 0)...)
@@ -44,6 +45,10 @@ func TestRegressions(t *testing.T) {
 		},
 		"the summary of a stopped run left out an outdated row": {
 			chain(true, "n2", sessions, filter{}),
+			history{click(1, 0, 0), run{}, follow{}, click(2, 5, 0), run{}},
+		},
+		"an outdated error row was never counted once the pipeline followed its files": {
+			chain(true, "n2.errors", sessionSums, remainder{"x", "n", true}),
 			history{click(1, 0, 0), run{}, follow{}, click(2, 5, 0), run{}},
 		},
 		"a stop left out an outdated row that its pass had seen at an earlier watermark": {
