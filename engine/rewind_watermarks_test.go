@@ -94,3 +94,45 @@ operators:
 		}
 	})
 }
+
+// With old data, a rewind to a time left an empty partition's watermark at that time, far ahead of all rows.
+func TestARewindOfOldDataSetsAnIdlePartitionBack(t *testing.T) {
+	const (
+		file = misdatedClicks + "operators: {o: {from: clicks, aggregate: {window: {tumbling: 1m}, compute: {v: sum(v)}}}}"
+		age  = -1000 * time.Hour
+	)
+	for _, misdatedFirst := range []bool{true, false} {
+		t.Run(fmt.Sprint("misdated before the time: ", misdatedFirst), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "clicks", Partitions: 2}))
+				waiting := strings.Replace(file, "idle: 1s", "idle: 1s, on_silence: wait", 1)
+				w := s.start(waiting, Options{})
+				s.click("clicks", 0, 1, age)
+				if misdatedFirst {
+					s.click("clicks", 0, 100, -age)
+				}
+				time.Sleep(5 * time.Second)
+				to := time.Now()
+				if misdatedFirst {
+					s.click("clicks", 0, 0, age)
+				} else {
+					s.click("clicks", 0, 100, -age)
+				}
+				time.Sleep(5 * time.Second)
+				s.must(w.stop())
+
+				guarded := strings.Replace(waiting, "idle: 1s", "idle: 1s, max_ahead: 1h", 1)
+				s.must(Rewind(t.Context(), s.options(guarded, Options{State: &StatePolicy{AcceptGap: true}}), to, PauseInfo{}))
+				w = s.start(guarded, Options{})
+				time.Sleep(5 * time.Second)
+				s.click("clicks", 1, 2, age)
+				s.click("clicks", 0, 4, age+time.Minute)
+				time.Sleep(10 * time.Second)
+				results := s.results()
+				if late := w.Stats().Late; late > 0 || !strings.Contains(results[len(results)-1], `"v":3}`) {
+					t.Errorf("%d rows are late, and the results are %q", late, results)
+				}
+			})
+		})
+	}
+}

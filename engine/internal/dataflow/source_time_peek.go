@@ -18,13 +18,15 @@ type NextRow struct {
 	Watermark int64 // the least watermark that the partition has after the row
 }
 
-// PeekRow returns the NextRow of a reader, with MaxTime if the reader ends without such a row. A time without a year gets the
-// year that puts it close to near.
+// PeekRow returns the NextRow of a reader, with MaxTime if the reader ends without such a row. If the source rejects all
+// its rows, the Watermark is MinTime, since those rows may once have moved it. A time without a year gets the year that
+// puts it close to near.
 func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader, near int64) (NextRow, error) {
+	none := NextRow{columnar.MaxTime, columnar.MaxTime}
 	for {
 		rd, err := r.Read(ctx)
 		if connector.SplitEnded(err) {
-			return NextRow{columnar.MaxTime, columnar.MaxTime}, nil
+			return none, nil
 		}
 		if err != nil {
 			return NextRow{}, err
@@ -46,6 +48,7 @@ func PeekRow(ctx context.Context, p *plan.Plan, n *dsl.Node, r connectors.Reader
 		if next, found, err := e.firstAccepted(ctx, rd, near, split); found || err != nil {
 			return next, err
 		}
+		none.Watermark = columnar.MinTime
 	}
 }
 

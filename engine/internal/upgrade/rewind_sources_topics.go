@@ -148,9 +148,6 @@ func (r *rewind) leastWatermark(ctx context.Context, p *targetPosition) (int64, 
 		return columnar.MinTime, nil
 	}
 	next, err := r.nextRow(ctx, p)
-	if next.Watermark == columnar.MaxTime { // the rows that have moved the watermark fail now
-		next.Watermark = r.to
-	}
 	return min(reached, next.Watermark), err
 }
 

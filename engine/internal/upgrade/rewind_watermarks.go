@@ -1,10 +1,13 @@
 package upgrade
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -14,21 +17,30 @@ import (
 // all later rows late, or hide all later changes of the table. A rewind therefore lowers it, and the backfill raises it
 // again as far as the split's own rows do.
 
-// followedLimit returns the highest watermark that a source's splits may keep if they keep their positions.
+// followedLimit returns the highest watermark that a source's splits may keep. That is the highest watermark to which
+// the rewind sets back a stream that the source meets in an operator, or MaxTime if it sets back no such stream.
 func (r *rewind) followedLimit(n *dsl.Node) int64 {
 	t := n.EventTime
 	follows := r.plan.JoinsByTime(n) || !r.plan.Tables[n] && t != nil && t.Idle > 0
 	if !follows || t != nil && t.Arrival || n.Source.Bounded || r.atPoint() {
 		return columnar.MaxTime
 	}
-	limit, moves := r.to, false
+	met := map[*dsl.Node]bool{n: true}
+	for _, f := range r.plan.Stages {
+		if sources := plan.SourcesOf(f.Head); slices.Contains(sources, n) {
+			for _, source := range sources {
+				met[source] = true
+			}
+		}
+	}
+	limit, found := columnar.MinTime, false
 	for _, c := range r.positions {
-		if c.moves() {
-			limit, moves = max(limit, c.to.Watermark), true
+		if c.setsWatermarkBack() && met[c.source] && !r.plan.Tables[c.source] {
+			limit, found = max(limit, c.to.Watermark), true
 		}
 	}
 	switch {
-	case !moves:
+	case !found:
 		return columnar.MaxTime
 	case r.plan.HasSnapshot(n):
 		return max(limit, operators.SinceEver)
@@ -36,12 +48,16 @@ func (r *rewind) followedLimit(n *dsl.Node) int64 {
 	return limit
 }
 
+func (c *targetPosition) setsWatermarkBack() bool {
+	return c.moves() && c.to.Watermark < c.was.Watermark
+}
+
 // lowerWatermarks applies followedLimit to the target positions. The backfill applies it to the other splits.
 func (r *rewind) lowerWatermarks() {
 	for _, f := range r.plan.Sources {
 		limit := r.followedLimit(f.Head)
 		for _, c := range r.positionsOf(f.Head) {
-			if !c.moves() {
+			if !c.setsWatermarkBack() {
 				c.to.Watermark = min(c.to.Watermark, limit)
 			}
 		}
