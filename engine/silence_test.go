@@ -127,3 +127,17 @@ func TestARewindEndsTheLossOfAPause(t *testing.T) {
 		}
 	})
 }
+
+// With event times ahead of the clock, the warning advised a rewind to the future, which is refused.
+func TestLateRowsAheadOfTheClockAdviseAFullRewind(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(silentFile("o: {from: s, "+perMinute+"}"), Options{})
+		s.click("in", 0, 1, time.Hour)
+		time.Sleep(90 * time.Second)
+		s.click("in", 0, 2, time.Hour-89*time.Second)
+		time.Sleep(10 * time.Second)
+		if losses := w.Stats().Losses; len(losses) != 1 || !strings.Contains(losses[0].Text, "--to earliest") {
+			t.Errorf("the losses are %v", losses)
+		}
+	})
+}

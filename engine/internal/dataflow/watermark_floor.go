@@ -83,6 +83,9 @@ func (f *finalRows) rewind(file string) string {
 	if slices.ContainsFunc(plan.SourcesOf(f.at), func(n *dsl.Node) bool { return connectors.LogTopic(n.Source) == "" }) {
 		to = "earliest" // only a topic can be read from a time
 	}
+	if f.time > time.Now().UnixMicro() { // the rows were written before their event time
+		to = "earliest"
+	}
 	return shell.Rewind(cmp.Or(file, "FILE"), to)
 }
 
