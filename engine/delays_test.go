@@ -32,6 +32,7 @@ func TestDelaysNameTheirCause(t *testing.T) {
 		"backlog":     {"idle: 1s", 12, 30, 100, 30, 0, "backlog ticks/1", "as it is read"},
 		"clock off":   {"idle: 1s, on_silence: wait", 12, 15, 0, 50, 30, "silent ", "on_silence: advance"},
 		"clock":       {"", 12, 15, 0, 40, 20, "silent ", "is 30s: lower"},
+		"before idle": {"on_silence: wait", 12, 15, 0, 40, 20, "silent ", "advance`; `event_time.idle` is 30s"},
 		"prompt":      {"idle: 1s, on_silence: wait", 12, 45, 0, 45, 0, "", ""},
 		"all emitted": {"idle: 1s", 12, 15, 0, 60, 0, "", ""},
 	}

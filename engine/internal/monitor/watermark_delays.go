@@ -114,6 +114,8 @@ func silenceFix(s eventtime.SourceStatus) string {
 	switch {
 	case s.Waits && s.Idle == 0:
 		return "only newer rows close them, unless you set `event_time.idle` and `on_silence: advance`"
+	case s.Waits && s.Slowest.ID != "": // either remedy waits until that split is idle
+		return "only newer rows close them, unless you set `event_time.on_silence: advance`; " + idleFix(s)
 	case s.Waits:
 		return "only newer rows close them, unless you set `event_time.on_silence: advance`"
 	}
