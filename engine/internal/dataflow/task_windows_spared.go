@@ -23,7 +23,7 @@ func newSparing(n *dsl.Node, s plan.Spared) *sparing {
 }
 
 // sparingOf returns nil if an operator can emit no spared window in this execution.
-func (b *Builder) sparingOf(n *dsl.Node) *sparing { // sparingOf returns an operator's sparing, or nil if the operator cannot emit a spared window in this execution.
+func (b *Builder) sparingOf(n *dsl.Node) *sparing {
 	if b.env.Spared == nil || !plan.Windowed(n) || n.ByWindow != nil { // see byWindow.admit
 		return nil
 	}
