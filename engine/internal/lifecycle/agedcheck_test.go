@@ -271,7 +271,9 @@ func (v verdict) checkQueryOverTable(tables model) {
 	if v.file.byWindow(input) && v.past.rewound && v.filters != nil {
 		return // the sink keeps the final windows of the former filter, but their readers were computed with the present one
 	}
-	if forgets || input == tablePort {
+	// After a rewind with a gap, a sink keeps the final windows that the state has lost, if its key has their start.
+	spares := v.past.rewound && input != tablePort && slices.Contains(v.file.part(input).aggregate().by, "window_start")
+	if forgets || spares || input == tablePort {
 		inherited = v.inherited(p)
 	}
 	var wants []relation
