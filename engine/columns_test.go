@@ -196,6 +196,29 @@ func TestEditedColumnsOfEarlyResults(t *testing.T) {
 	})
 }
 
+// Dropped state has no watermark until its source has one. A rebuild in between deleted the sink's final windows.
+func TestARebuildAfterADropKeepsFinalWindows(t *testing.T) {
+	inColumnsSite(t, func(s *columnsSite) {
+		daily := columnsFile("window: {tumbling: 1d}, emit: on_change,", "n: count()")
+		s.run(daily, nil)
+		s.order(1, 5, "lima")
+		s.order(25, 6, "oslo")
+		s.holds("a", "lima 1 true", "oslo 1 false")
+
+		s.must(s.client.EnsureTopics(s.t.Context(), client.TopicSpec{Name: "empty", Partitions: 1}))
+		moved := strings.Replace(daily, "topic: in,", "topic: empty,", 1)
+		shorter := strings.Replace(moved, "1d", "6h", 1)
+		filtered := strings.Replace(shorter, "a: {from: s,", "some: {from: s, filter: total > 0}\n  a: {from: some,", 1)
+		s.run(moved, nil)
+		time.Sleep(10 * time.Second)
+		s.run(shorter, &StatePolicy{Drop: []string{"a"}})
+		time.Sleep(10 * time.Second)
+		s.run(filtered, &StatePolicy{Rebuild: []string{AllOperators}, AcceptGap: true})
+		time.Sleep(10 * time.Second)
+		s.holds("a", "lima 1 true", "oslo 1 false")
+	})
+}
+
 // TestAddedColumnOfEachWindow adds a column after the order of hour 1 is gone, and before that of hour 3 has closed.
 func TestAddedColumnOfEachWindow(t *testing.T) {
 	for settings, want := range map[string][2][]string{

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,11 +47,26 @@ func sparedKeysOf(g *dsl.Graph, last *committed.Epoch, sink *dsl.Node) sparedKey
 	}
 	upstream := plan.Feeding(g, sink)
 	for _, n := range g.Nodes {
-		if spared, has := last.Spared(n); has && (slices.Contains(sink.Dating.Windows, n) || upstream[n] && n.ByWindow != nil) {
-			k.before = max(k.before, spared.Before())
+		if slices.Contains(sink.Dating.Windows, n) || upstream[n] && n.ByWindow != nil {
+			k.before = max(k.before, sparedBefore(last, n))
 		}
 	}
 	return k
+}
+
+// sparedBefore returns the time before which a sweep must leave an operator's windows. An operator that has had no
+// watermark since its state was dropped cannot tell which windows are final, so all incomplete windows stay.
+func sparedBefore(last *committed.Epoch, n *dsl.Node) int64 {
+	if spared, has := last.Spared(n); has {
+		return spared.Before()
+	}
+	before := columnar.MinTime
+	if _, known := last.EmittedBy(n); !known {
+		for _, loss := range last.Losses(n) {
+			before = max(before, *cmp.Or(loss.Since, new(columnar.MinTime)))
+		}
+	}
+	return before
 }
 
 // checkWindowBound refuses a target whose keys change between the windows' starts and ends while final windows must
