@@ -79,7 +79,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 			m.From = &from
 			m.Inexact = m.Inexact || !exact
 		}
-		spareByStart(m, dating, r.backfillPlan.spared[holder], at)
+		r.spareByStart(sink, m, r.backfillPlan.spared[holder], at)
 		return true, nil
 	}
 	at, err := r.firstRepeated(ctx, upstream)
@@ -112,12 +112,21 @@ func (r *rewind) sparedUntil(sinks []*dsl.Node) int64 {
 }
 
 // spareByStart corrects a mark at an event time for sessions and cumulative windows, where the end of a window does
-// not tell whether it is spared.
-func spareByStart(m *outputs.Mark, dating dsl.Dating, s *plan.Spared, at int64) {
+// not tell whether it is spared. It records a second mark for provisional windows, which are written again wherever
+// they begin.
+func (r *rewind) spareByStart(sink *dsl.Node, m *outputs.Mark, s *plan.Spared, at int64) {
+	dating := sink.Dating
 	switch timing := dating.Holder.Op.Timing; {
 	case s == nil || timing.FirstStart != nil || s.Complete >= s.Open:
 	case s.Complete >= at && dating.Start != "":
 		m.Column, m.From = dating.Start, &s.Complete
+		switch column, from, exact := dating.Bound(s.Open); {
+		case !r.plan.Graph.Bounded():
+		case exact:
+			r.last.Rewound(sink, outputs.Mark{TopicID: m.TopicID, Offsets: m.Offsets, Column: column, From: &from})
+		default:
+			m.Inexact = true
+		}
 	case timing.Reach == 0 || s.Complete > eventtime.Sub(at, timing.Reach):
 		m.Inexact = true
 	}
