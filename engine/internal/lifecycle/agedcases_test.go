@@ -2,6 +2,8 @@ package lifecycle
 
 import (
 	"testing"
+
+	"github.com/millrace/millrace/internal/query/ask"
 )
 
 // TestAgingCases plays histories that have broken laws 12 to 15, and that few seeds draw.
@@ -22,13 +24,17 @@ func TestAgingCases(t *testing.T) {
 		return p
 	}
 	var ids int64
-	// until returns rows of the key a that end at 09:30 of a day, and begin at 11:00 of the day before.
-	until := func(days int64) (a arrival) {
-		for _, t := range []int64{days*day - 13*hour, days*day + 5*hour, days*day + 9*hour + 1830*second} {
+	// rowsAt returns a row of the key a for each time.
+	rowsAt := func(times ...int64) (a arrival) {
+		for _, t := range times {
 			ids++
 			a.records = append(a.records, record{source: "s1", time: t, values: values{"id": ids, "k": "a", "g": "a", "v": int64(1), "at": timestamp(t)}})
 		}
-		return arrival{records: a.records[:2], closing: a.records[2:]}
+		return arrival{records: a.records[:len(times)-1], closing: a.records[len(times)-1:]}
+	}
+	// until returns rows that end at 09:30 of a day, and begin at 11:00 of the day before.
+	until := func(days int64) arrival {
+		return rowsAt(days*day-13*hour, days*day+5*hour, days*day+9*hour+1830*second)
 	}
 	probed := until(3)
 	probe := probed.closing[0]
@@ -179,6 +185,21 @@ func TestAgingCases(t *testing.T) {
 			file:  blueprint{parts: []part{closed, total}},
 			steps: []step{twoKeys, until(5), trim{[]string{"s1"}, 0.2}, rewindsTwice},
 		},
+		"a query counted a provisional session twice that began just after a gap": {
+			file: blueprint{bounded: true, parts: []part{counting("visits", session, false, "k")}},
+			steps: []step{
+				rowsAt(3 * day), trim{[]string{"s1"}, 1}, agedRewind{to: never, consents: true},
+				rowsAt(3*day+7*hour, 3*day+14*hour), agedRewind{to: never}, queriedRows{"visits", 1},
+			},
+		},
+		"the model expected a longer session to have the rows of a topic that was given up": {
+			file: blueprint{parts: []part{counting("visits", session, false, "k")}},
+			steps: []step{
+				rowsAt(3 * day), deployment{revision: moveSource},
+				deployment{revision: reshape(counting("visits", window{kind: "session", size: 2 * hour}, false, "k")), answer: answerConsent},
+				deployment{revision: reshape(counting("visits", session, false, "k"))}, rowsAt(3*day+6*hour, 4*day),
+			},
+		},
 		"a query counted an outdated session that a rewind had written again": {
 			file:  blueprint{bounded: true, parts: []part{counting("visits", session, false, "k")}},
 			steps: []step{until(2), until(3), until(4), trim{[]string{"s1"}, 0}, agedRewind{to: never, consents: true}, until(5)},
@@ -200,5 +221,17 @@ type queriesFrom int64
 func (from queriesFrom) play(a *aging) {
 	for _, p := range a.file.shown() {
 		a.checkQuery(p, int64(from), never)
+	}
+}
+
+// queriedRows expects a number of rows from a query of a part's sink.
+type queriedRows struct {
+	part  string
+	count int
+}
+
+func (e queriedRows) play(a *aging) {
+	if rows, notes := a.ask(ask.Query{Source: "p:" + a.file.part(e.part).sink()}); len(rows) != e.count {
+		violated("law 15: a query has the wrong number of rows", "it should have %d, and has %v with the notes %q", e.count, rows, notes)
 	}
 }

@@ -95,6 +95,9 @@ func (p *past) recordReshaped(old blueprint, part part, policy engine.StatePolic
 			c.shortfalls[i].keys = nil
 		}
 	}
+	if edited && a.window.kind == "session" && part.from[0] == streamPort {
+		p.extendGivenUp(c, a.window.size)
+	}
 	switch {
 	case part.looksUp():
 		c.reshaped = 0
@@ -109,6 +112,19 @@ func (p *past) recordReshaped(old blueprint, part part, policy engine.StatePolic
 		p.fallShort(part, shortfall{gapEnd: end, byWindow: true, spreads: true})
 	case closes || a.onChange && end != never:
 		p.fallShort(part, shortfall{gapEnd: never, spreads: end != never})
+	}
+}
+
+// extendGivenUp records that the rows of a former source, which a part has given up, reach as far as its new sessions do.
+// A rebuild omits these rows without further consent.
+func (p *past) extendGivenUp(c *career, session int64) {
+	for i := range c.shortfalls {
+		s := &c.shortfalls[i]
+		for _, r := range p.sent {
+			if s.partial && s.spreads && s.column == "" && r.retired > c.born && r.retired <= s.step {
+				s.gapEnd = max(s.gapEnd, r.time+session)
+			}
+		}
 	}
 }
 
