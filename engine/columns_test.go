@@ -307,6 +307,35 @@ func TestReaderOfEditedWindows(t *testing.T) {
 	})
 }
 
+// A total kept the values of a replaced function without a warning, if its own argument came to allow null.
+func TestTotalOfReplacedColumnWarns(t *testing.T) {
+	inColumnsSite(t, func(s *columnsSite) {
+		const (
+			hourly = "window: {tumbling: 1h},"
+			total  = "b: {from: a, aggregate: {compute: {sum: sum(x)}}}"
+		)
+		file := func(compute string) string {
+			return strings.Replace(columnsFile(hourly, compute, total), "total: int64", "total: int64|null", 1)
+		}
+		s.run(file("x: count_distinct(total)"), nil)
+		s.order(1, 5, "lima")
+		s.trim("in")
+		s.order(5, 7, "lima")
+		s.stop()
+		edited := file("x: last(total)")
+		all, err := PlanState(s.t.Context(), s.options(edited, Options{State: rebuildA}))
+		s.must(err)
+		if !slices.ContainsFunc(all, func(o OperatorState) bool {
+			return o.Operator == "b" && strings.Contains(o.Reason, "cannot be rebuilt")
+		}) {
+			s.t.Errorf("the plan does not mention that b keeps its former rows: %+v", all)
+		}
+		s.run(edited, rebuildA)
+		s.order(9, 1, "lima")
+		s.holds("b", "8")
+	})
+}
+
 // While all input is there, an added column is rebuilt, and keeps its type.
 func TestAddedColumnWithAllInput(t *testing.T) {
 	inColumnsSite(t, func(s *columnsSite) {

@@ -219,7 +219,11 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	}
 	if len(c.added) == 0 {
 		s.Reason = c.reason() + ", and those that stay keep their values"
-		if doubt := p.past.staleReason(s.node); doubt != "" {
+		doubt := p.past.staleReason(s.node)
+		if doubt == "" && s.follows && s.Entries > 0 { // staleReason misses another function of the same argument upstream
+			doubt = "it cannot be rebuilt with the operator upstream, so it keeps that operator's earlier results"
+		}
+		if doubt != "" {
 			s.Reason += "; " + doubt
 			s.warn = requested
 		}
