@@ -54,6 +54,15 @@ func TestAgingCases(t *testing.T) {
 	emptied.closing[0].values["v"] = nil
 	quarters := counting("closed", window{kind: "tumbling", size: 6 * hour, step: 6 * hour}, false, "g")
 	withValues := blueprint{filter: expr{"v", ">", int64(0)}, parts: []part{quarters}}
+	closedWith := func(function string) part {
+		p := closed
+		p.setCalls([]computed{{name: "c1", function: function, argument: "id"}})
+		return p
+	}
+	ofClosed := part{name: "total", from: []string{"closed"}, verb: aggregate{compute: []computed{{name: "c2", function: "sum", argument: "c1"}}}}
+	replaceCall := func(function string) deployment {
+		return deployment{revision: reshape(closedWith(function)), answer: answerConsent}
+	}
 	for story, l := range map[string]life{
 		"a provisional window was not written under its new key, which had the same value": {
 			file:  blueprint{bounded: true, parts: []part{closed}},
@@ -156,6 +165,10 @@ func TestAgingCases(t *testing.T) {
 		"while no window was open, a column kept the values of its former call in silence": {
 			file:  blueprint{parts: []part{withCall("max"), daysBest}},
 			steps: []step{until(3), trim{[]string{"s1"}, 1}, dropsAll, until(5), deployment{revision: reshape(withCall("count")), answer: answerConsent}},
+		},
+		"the model applied a replaced call to the windows that a total had already counted": {
+			file:  blueprint{parts: []part{closedWith("count"), ofClosed}},
+			steps: []step{until(3), until(5), trim{[]string{"s1"}, 0.4}, replaceCall("sum"), until(7), replaceCall("min"), until(9)},
 		},
 		"a ranking behind a filter has null for the former call of its table": {
 			file: blueprint{parts: []part{

@@ -39,6 +39,12 @@ type filterEdit struct {
 	was  expr
 }
 
+// A callEdit has replaced a call of windows that are emitted as a stream, while some input was gone.
+type callEdit struct {
+	was    computed
+	closed int64 // the windows that end by then were emitted with the former call
+}
+
 // A career is what has happened to a part.
 type career struct {
 	born       int
@@ -48,6 +54,7 @@ type career struct {
 	dropped    bool
 	unjudged   bool // it holds results of windows of two shapes, which no model gives
 	shortfalls []shortfall
+	callEdits  []callEdit
 }
 
 // A shortfall describes the results that a step may have left without some of their rows. All other results must
@@ -71,13 +78,21 @@ type shortfall struct {
 type reading struct {
 	rebuiltAfter int // this many edits of the filter
 	allInputs    bool
+	// formerCalls is set if the readers of windows have kept their state through each callEdit, as a gap can require.
+	formerCalls bool
 }
 
 func (p past) readings() (all []reading) {
 	for edits := range len(p.filters) + 1 {
-		all = append(all, reading{edits, false})
+		all = append(all, reading{rebuiltAfter: edits})
 		if slices.ContainsFunc(p.sent, func(r sentRecord) bool { return r.retired > 0 }) {
-			all = append(all, reading{edits, true})
+			all = append(all, reading{rebuiltAfter: edits, allInputs: true})
+		}
+	}
+	if slices.ContainsFunc(p.file.parts, func(part part) bool { return p.career(part.name).callEdits != nil }) {
+		for _, r := range slices.Clone(all) {
+			r.formerCalls = true
+			all = append(all, r)
 		}
 	}
 	return all
@@ -100,10 +115,32 @@ func (p past) evaluate(r reading) model {
 		probesPort: p.rowsOf(func(r sentRecord) bool { return r.source == probesPort }),
 		tablePort:  p.table(),
 	}
+	received := maps.Clone(m)
 	for _, part := range p.file.parts {
-		m[part.name] = p.apply(part, r, m)
+		m[part.name] = p.apply(part, r, received)
+		if received[part.name] = m[part.name]; r.formerCalls {
+			received[part.name] = p.asEmitted(part, r, received)
+		}
 	}
 	return m
+}
+
+// asEmitted returns the results of a part in m, with the values of the calls that it had when each window closed.
+func (p past) asEmitted(part part, r reading, m model) relation {
+	out := m[part.name]
+	if out.table {
+		return out
+	}
+	out.rows = slices.Clone(out.rows)
+	for _, e := range slices.Backward(p.career(part.name).callEdits) {
+		part.setCalls([]computed{e.was})
+		for i, x := range p.apply(part, r, m).rows {
+			if instantOf(x.values["window_end"]) <= e.closed {
+				out.rows[i] = out.rows[i].with(e.was.name, x.values[e.was.name])
+			}
+		}
+	}
+	return out
 }
 
 // apply returns the results of a part. Those of a lookup have only the stream's columns.

@@ -157,6 +157,10 @@ func (p *past) recordKept(was, part part, policy engine.StatePolicy) {
 	}
 	for _, call := range addedCalls(was, part) {
 		c.calls[call.name] = p.now
+		i := slices.IndexFunc(was.calls(), func(o computed) bool { return o.column() == call.column() })
+		if i >= 0 && end != never && a.window.kind != "" && !a.onChange {
+			c.callEdits = append(c.callEdits, callEdit{was.calls()[i], p.closed})
+		}
 		s := shortfall{column: call.name, gapEnd: end, spreads: end != never}
 		if end != never && p.filters != nil { // a replay would count other rows than the other calls have
 			s.gapEnd = p.clock

@@ -39,7 +39,8 @@
 //  13. Nothing is partial in silence. Any other value equals the model, is null or absent, or its sink publishes a loss.
 //     An added call is right or null until the user consents. A group that has all its rows has its values. While all
 //     input is there, a rebuild leaves no loss and needs no consent. The exception: a rebuild of a sink alone cannot give
-//     it the final windows of an earlier version.
+//     it the final windows of an earlier version. An edit of a stream applies to later rows, so the reader of closed
+//     windows keeps the values of a replaced call if a gap prevents its rebuild.
 //  14. An operator behind a table equals its query over that table, after any history, unless it has a loss. A row that
 //     feeds a lookup's table finds itself there.
 //  15. A query of a sink equals the model's rows, also by range, or says why not. Rows that are held from one query to
