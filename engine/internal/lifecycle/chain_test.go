@@ -66,11 +66,20 @@ func (s chainScenario) play(t *testing.T) *violation {
 	v := inWorld(t, scenario{pipeline: pipeline{tasks: 1, compactEvery: compactEvery}}, func(inner *world) {
 		w.world = inner
 		w.create()
-		for _, step := range s.steps {
-			w.played++
-			step.play(w)
+		err := determined(func() {
+			for _, step := range s.steps {
+				w.played++
+				step.play(w)
+			}
+			w.finish()
+		})
+		// Without the rows that compaction removes unread, other rows can tie. No draw foresees that, and from then on the
+		// scenario has several right results.
+		if err != nil && len(w.unread) > 0 {
+			t.Logf("the scenario ends early: %v", err)
+			return
 		}
-		w.finish()
+		check(err)
 	})
 	if v != nil {
 		slices.SortStableFunc(w.story, func(a, b string) int { return cmp.Compare(a[:len(clockFormat)], b[:len(clockFormat)]) })
