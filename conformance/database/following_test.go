@@ -137,6 +137,24 @@ func TestDeclaredTablesFollowMigrations(t *testing.T) {
 	}
 }
 
+func TestDeclaredTableFollowsLabelsThatAreRenamedBack(t *testing.T) {
+	t.Parallel()
+	for _, when := range []string{"live", "stopped"} {
+		t.Run(when, func(t *testing.T) {
+			t.Parallel()
+			f := &following{copying: newCopy(t, postgres, postgres)}
+			f.run("t", declaredTable+"| CREATE TYPE @_e AS ENUM ('x', 'y') | ALTER TABLE @ ALTER s TYPE @_e USING s::@_e")
+			f.declare("t", "id: int64, s: string|null, a: int64|null", "id")
+			f.addQuery()
+			f.start()
+			f.awaitSums()
+			f.migrate(when, func() { f.run("t", labelsSwappedBack+"| UPDATE @ SET a = a + 1 WHERE id = 1") })
+			f.awaitSums()
+			f.awaitOutput("source t: reading its table again, because a label of the column s")
+		})
+	}
+}
+
 func TestAnUnusedColumnComesIntoUse(t *testing.T) {
 	t.Parallel()
 	eachCopy(t, func(c *copying) {

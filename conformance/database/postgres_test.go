@@ -19,6 +19,10 @@ const (
 	withEnum   = `CREATE TYPE @_e AS ENUM ('x', 'y'); CREATE TABLE @ (id int PRIMARY KEY, e @_e); INSERT INTO @ VALUES (1, 'x'), (2, 'y'), (3, 'x')`
 	tooDeep    = `(repeat('[', 2000) || repeat(']', 2000))::json`
 	largeValue = `ALTER TABLE @ ADD big text; ALTER TABLE @ ALTER big SET STORAGE EXTERNAL; UPDATE @ SET big = repeat(id::text, 3000)`
+
+	// The stream has the label x for a row whose label is y before and afterwards.
+	labelsSwappedBack = `ALTER TYPE @_e RENAME VALUE 'x' TO 'z'; ALTER TYPE @_e RENAME VALUE 'y' TO 'x'; UPDATE @ SET id = id WHERE id = 2;
+		ALTER TYPE @_e RENAME VALUE 'x' TO 'y'; ALTER TYPE @_e RENAME VALUE 'z' TO 'x'`
 )
 
 // postgresMigrations has transactions, divided by |, for a table @. All others than those with a snapshot must do without.
@@ -68,6 +72,7 @@ var postgresMigrations = []struct {
 	{"recreated", "", `DROP TABLE @; CREATE TABLE @ (id text PRIMARY KEY); INSERT INTO @ VALUES ('a')`, true},
 	{"rename_label", withEnum, `ALTER TYPE @_e RENAME VALUE 'x' TO 'z'`, true},
 	{"label_for_a_while", withEnum, `ALTER TYPE @_e ADD VALUE 'z' | INSERT INTO @ VALUES (4, 'z'); ALTER TYPE @_e RENAME VALUE 'z' TO 'w'`, true},
+	{"labels_swapped_back", withEnum, labelsSwappedBack, true},
 	{"nested_label", withEnum + `; CREATE DOMAIN @_d AS @_e; ALTER TABLE @ ALTER e TYPE @_d[] USING ARRAY[e]`, `ALTER TYPE @_e RENAME VALUE 'x' TO 'z'`, true},
 	{"composite", plainTable + `; CREATE TYPE @_c AS (x int); ALTER TABLE @ ADD c @_c DEFAULT ROW(1)`, `ALTER TYPE @_c ADD ATTRIBUTE y int`, true},
 	{"attach_default", partitions, `CREATE TABLE @_3 (LIKE @); INSERT INTO @_3 VALUES (30, 1); ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT`, true},

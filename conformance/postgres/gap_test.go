@@ -52,8 +52,9 @@ func migrationTests() map[string]func(*testing.T, *database) {
 	tests := map[string]func(*testing.T, *database){}
 	for _, c := range []struct{ name, sql, doubt string }{
 		{"more digits", "alter table t alter d type numeric(9,2), alter s type varchar(9), alter d set not null", ""},
-		{"vacuum", "vacuum full t, pg_attribute, pg_publication", ""},
+		{"vacuum", "vacuum full t, pg_attribute, pg_enum, pg_publication", ""},
 		{"new label", "alter type mood add value 'calm' before 'glad'", ""},
+		{"label renamed back", "alter type mood rename value 'glad' to 'calm'; alter type mood rename value 'calm' to 'glad'", "may have had another name"},
 		{"bigint", "alter table t alter id type bigint", "the column id was altered"},
 		{"using", "alter table t alter d type numeric(4,2) using d + 1", "the column d was altered"},
 		{"publication", "alter publication NAME set (publish = ''); alter publication NAME set (publish = 'insert')", "may have omitted"},

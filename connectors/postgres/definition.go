@@ -92,7 +92,7 @@ func (t *catalogTable) state() tableState {
 	for _, c := range t.table.Columns {
 		column := columnState{Type: typeIdentity(c.Declared, c.DeclaredModifier), Version: t.Versions[c.Name], Nested: t.migration.Nested[c.Name]}
 		if c.Labels != nil && !c.Array {
-			column.Labels, column.Nested = labelsOf(c.Labels), ""
+			column.Labels, column.Nested = labelsOf(c), ""
 		}
 		s.Columns[c.Number] = column
 	}
@@ -144,7 +144,7 @@ func (m *migration) judgeColumns() string {
 			m.now.Columns[i].Fill = m.missingValue(c.Name)
 		case was.Type != now.Type, was.Nested != now.Nested:
 			return "the type of a column has changed"
-		case was.Labels.Count > 0 && !was.Labels.begin(c.Labels):
+		case was.Labels.Count > 0 && was.Labels.renamed(c), was.Labels.altered(c):
 			return "a label was renamed"
 		case was.Version != now.Version && m.rewritten():
 			return "a column was altered and the table rewritten"

@@ -50,16 +50,28 @@ func anyContinues(before, now []keyIndex) bool {
 	return slices.ContainsFunc(now, func(k keyIndex) bool { return slices.ContainsFunc(before, k.continues) })
 }
 
-// labels stands for those of an enum, in the order of their creation. So an added one changes no earlier checksum.
+// labels stands for an enum's labels, in the order of their creation. So an added label changes no earlier checksum.
 type labels struct {
 	Count    int    `json:"count"`
 	Checksum string `json:"checksum"`
+	Versions string `json:"versions,omitempty"` // a checksum of pg.Column.LabelVersions; earlier releases did not record it
 }
 
-func labelsOf(all []string) labels { return labels{len(all), checksum(strings.Join(all, "\x00"))} }
+func labelsOf(c pg.Column) labels { return firstLabels(c, len(c.Labels)) }
 
-// begin reports whether an enum still has these labels.
-func (l labels) begin(all []string) bool { return l == labelsOf(all[:min(max(l.Count, 0), len(all))]) }
+func firstLabels(c pg.Column, count int) labels {
+	sum := func(all []string) string { return checksum(strings.Join(all[:min(max(count, 0), len(all))], "\x00")) }
+	return labels{count, sum(c.Labels), sum(c.LabelVersions)}
+}
+
+// renamed reports whether one of these labels now has another name in a column's enum.
+func (l labels) renamed(c pg.Column) bool { return l.Checksum != firstLabels(c, l.Count).Checksum }
+
+// altered also finds a label that was renamed back. The stream and snapshots print the name that a label has at the
+// moment, so rows may have been read with the other name.
+func (l labels) altered(c pg.Column) bool {
+	return l.Versions != "" && l.Versions != firstLabels(c, l.Count).Versions
+}
 
 // originOf returns the origin that follows was. The facts must have no faults.
 func (m *member) originOf(f *facts, was *origin) *origin {
@@ -79,7 +91,7 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 		}
 		o.Columns[name], o.Versions[name] = columnIdentity(*c), f.Versions[name]
 		if c.Labels != nil {
-			o.Labels[name] = labelsOf(c.Labels)
+			o.Labels[name] = labelsOf(*c)
 		}
 		if nested := f.migration.Nested[name]; m.Follows() && nested != "" && (c.Labels == nil || c.Array) {
 			o.Nested[name] = nested

@@ -132,7 +132,7 @@ func judgeColumn(name string, f *facts, o *origin) connectors.Verdict {
 		return capture.Dropped(name)
 	case !continuesColumn(was, *now):
 		return capture.Retyped(name)
-	case isEnum && !labels.begin(now.Labels):
+	case isEnum && labels.renamed(*now):
 		return capture.Broken("a label of the column %s (%s) was renamed, and the server sends no rows for that", name, now.TypeName)
 	case o.Nested[name] != "" && o.Nested[name] != f.migration.Nested[name]:
 		return capture.Retyped(name)
@@ -145,6 +145,9 @@ func judgeColumn(name string, f *facts, o *origin) connectors.Verdict {
 func doubtColumn(name string, f *facts, o *origin) connectors.Verdict {
 	if was := o.Versions[name]; was != "" && was != f.Versions[name] && o.Files != f.files() {
 		return capture.Doubtful("the column %s was altered and the table rewritten; if that changed values, as USING can, the server has sent no rows for it", name)
+	}
+	if now := f.table.Column(name); now != nil && o.Labels[name].altered(*now) {
+		return capture.Doubtful("a label of the column %s (%s) may have had another name for a while, which rows from that time would keep", name, now.TypeName)
 	}
 	return capture.Fine
 }

@@ -56,6 +56,8 @@ type Column struct {
 	Generated bool     // GENERATED ALWAYS AS (expression)
 	Toastable bool     // its storage is not PLAIN
 	Labels    []string // of an enum, in the order of their creation
+	// LabelVersions has the xmin of each label's row in the catalog. Renaming a label changes its xmin.
+	LabelVersions []string
 	// Money is how the session prints 1234567 in that type, which depends on its locale.
 	Money string
 }
@@ -84,7 +86,8 @@ const TableJSON = `pg_catalog.json_build_object('oid', t.oid::bigint, 'kind', pg
 		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attnotnull AS notNull,
 		pg_catalog.format_type(s.type, s.modifier) AS baseName,
 		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attstorage <> 'p' AS toastable,
-		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels
+		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels,
+		(SELECT pg_catalog.json_agg(xmin::text ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labelVersions
 	FROM pg_catalog.pg_attribute a, LATERAL (WITH RECURSIVE step(type, modifier, list, depth) AS (SELECT a.atttypid, a.atttypmod, false, 0 UNION ALL
 			SELECT CASE y.typtype WHEN 'd' THEN y.typbasetype ELSE y.typelem END,
 				CASE s.modifier WHEN -1 THEN y.typtypmod ELSE s.modifier END, s.list OR y.typtype <> 'd', s.depth + 1
