@@ -2,19 +2,12 @@ package cluster
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
-)
 
-// A process binds its ports again after each restart, so on loopback they lie below the range that systems
-// assign to connections, and a test process uses each only once.
-var (
-	firstPort = 10_000 + rand.Int32N(20_000)
-	usedPorts atomic.Int32
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // Machine is an address, a disk and at most one process.
@@ -59,14 +52,7 @@ func (m *Machine) Address(port int) string {
 	if m.ns != nil {
 		return fmt.Sprint(m.ip, ":", port)
 	}
-	for tries := 0; ; tries++ {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", firstPort+usedPorts.Add(1)))
-		if err == nil || tries == 100 {
-			m.nw.must(err)
-			m.nw.must(l.Close())
-			return l.Addr().String()
-		}
-	}
+	return testseed.FreeAddress(m.nw.t)
 }
 
 // Launch starts the machine's process, and does not wait for it.
