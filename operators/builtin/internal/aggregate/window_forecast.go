@@ -82,9 +82,16 @@ func (s *sessions) nextDue() int64 {
 	return verb.DueAt(end, s.windows.Lateness)
 }
 
+// sessionKey identifies a group across panes.
+type sessionKey struct {
+	partition int32
+	key       string
+}
+
 // searchDue adds to the search the watermark at which each session ends. A fragment that the next pane continues ends
 // no session.
 func (s *sessions) searchDue(search *forecast.Search) error {
+	starts := map[sessionKey]int64{}
 	for _, pane := range s.panes.rows.Namespaces(nil) {
 		first := verb.DueAt(s.windows.End(pane), s.windows.Lateness)
 		fragments := s.panes.rows.At(pane)
@@ -93,7 +100,7 @@ func (s *sessions) searchDue(search *forecast.Search) error {
 			break
 		}
 		err := table.EachPage(fragments, table.AllKeys, func(page *statestore.Table, slots []statestore.Slot) error {
-			return s.searchPage(search, pane, page, slots)
+			return s.searchPage(search, starts, pane, page, slots)
 		})
 		if err != nil {
 			return err
@@ -102,18 +109,28 @@ func (s *sessions) searchDue(search *forecast.Search) error {
 	return nil
 }
 
-func (s *sessions) searchPage(search *forecast.Search, pane int64, page *statestore.Table, slots []statestore.Slot) error {
+// searchPage is searchDue for some fragments of a pane. A fragment learns its session's start only when the previous
+// fragment is merged into it, but `longest` counts from that start. So starts carries it from pane to pane.
+func (s *sessions) searchPage(search *forecast.Search, starts map[sessionKey]int64, pane int64, page *statestore.Table, slots []statestore.Slot) error {
 	next := pane + s.windows.Gap
 	later, err := s.keys.FetchFrom(s.panes.rows.Lookup(next), page, slots)
 	if err != nil {
 		return err
 	}
 	w := page.Words()
+	var key []byte
 	for i, slot := range slots {
-		start := columnar.FromOrderedInt64(^w[slot+spanStart])
+		key = page.Key(key[:0], slot)
+		start, carried := starts[sessionKey{page.Partition(slot), string(key)}]
+		if carried {
+			delete(starts, sessionKey{page.Partition(slot), string(key)})
+		} else {
+			start = columnar.FromOrderedInt64(^w[slot+spanStart])
+		}
 		end := columnar.FromOrderedInt64(w[slot+spanLast]) + s.windows.Gap
-		continues := later[i] != 0 && s.time(fragment{next, later[i]}, spanFirst) < end && s.withinLongest(start, next)
-		if !continues {
+		if later[i] != 0 && s.time(fragment{next, later[i]}, spanFirst) < end && s.withinLongest(start, next) {
+			starts[sessionKey{page.Partition(slot), string(key)}] = start
+		} else {
 			search.Add(verb.DueAt(end, s.windows.Lateness))
 		}
 	}
