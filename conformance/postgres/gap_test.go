@@ -44,7 +44,42 @@ func gapTests() map[string]func(*testing.T, *database) {
 			}
 		}
 	}
+	tests["gap: label for a while, stream"] = func(t *testing.T, db *database) {
+		p := labelForAWhile(db, "")
+		p.renew()
+		db.must("insert into t values (3, 'blue')")
+		p.expect("insert 2|sad", "insert 3|blue")
+	}
+	tests["gap: label for a while, table"] = func(t *testing.T, db *database) {
+		p := labelForAWhile(db, ", table: {key: id}")
+		p.rebuild()
+		db.must("insert into t values (3, 'blue')")
+		p.expect("snapshot 1|calm", "snapshot 2|blue", "insert 3|blue")
+	}
 	return tests
+}
+
+// labelForAWhile adds one label while a source reads. It adds, uses and renames another while the source is stopped,
+// and returns the broken source.
+func labelForAWhile(db *database, keys string) *tap {
+	db.must("create type mood as enum ('glad'); create table t (id int primary key, m mood)")
+	p := db.tap("", "schema: {id: int64, m: string}"+keys)
+	p.expect()
+	db.must("alter type mood add value 'calm'", "insert into t values (1, 'calm')")
+	p.expect("insert 1|calm")
+	p.interrupt()
+	db.must("alter type mood add value 'sad'", "insert into t values (2, 'sad')", "alter type mood rename value 'sad' to 'blue'")
+	p.expectGap("a label that was renamed since")
+	return p
+}
+
+// renumberLabels adds labels between the same two until the server runs out of sort positions, and renumbers the labels.
+func renumberLabels() string {
+	sql := "alter type mood add value 'first' before 'glad'"
+	for i := range 30 {
+		sql += fmt.Sprintf("; alter type mood add value 'label %d' before 'glad'", i)
+	}
+	return sql
 }
 
 // migrationTests make each change while the source is stopped, between two inserts.
@@ -55,6 +90,7 @@ func migrationTests() map[string]func(*testing.T, *database) {
 		{"vacuum", "vacuum full t, pg_attribute, pg_enum, pg_publication", ""},
 		{"new label", "alter type mood add value 'calm' before 'glad'", ""},
 		{"label renamed back", "alter type mood rename value 'glad' to 'calm'; alter type mood rename value 'calm' to 'glad'", "may have had another name"},
+		{"labels renumbered", renumberLabels(), "may have had another name"},
 		{"bigint", "alter table t alter id type bigint", "the column id was altered"},
 		{"using", "alter table t alter d type numeric(4,2) using d + 1", "the column d was altered"},
 		{"publication", "alter publication NAME set (publish = ''); alter publication NAME set (publish = 'insert')", "may have omitted"},

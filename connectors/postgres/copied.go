@@ -54,7 +54,7 @@ func (m *member) addCopied(ctx context.Context, msg *message, in commit) error {
 			return m.env.Broken(capture.Broken("%s", why))
 		}
 	}
-	if !m.knowsLabels(msg.new) || !m.knowsLabels(msg.old) {
+	if !m.knowsLabels(msg) {
 		return cmp.Or(m.session.awaitCheck(ctx, m.copied.database), m.env.Broken(capture.Broken(renamedLabel)))
 	}
 	m.addChange(msg, in)
@@ -120,7 +120,9 @@ func (m *member) matchIdentity() string {
 }
 
 // knowsLabels finds a label that was added, used and renamed between two looks at the catalog.
-func (m *member) knowsLabels(tuple []capture.Value) bool {
+func (m *member) knowsLabels(msg *message) bool { return m.hasLabels(msg.new) && m.hasLabels(msg.old) }
+
+func (m *member) hasLabels(tuple []capture.Value) bool {
 	for field, i := range m.layout {
 		f := &m.fields[field]
 		if f.Labels != nil && m.Needs(f.Name) && !f.Array && 0 <= i && i < len(tuple) && tuple[i].Presence == capture.Present && !slices.Contains(f.Labels, string(tuple[i].Text)) {

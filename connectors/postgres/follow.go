@@ -86,7 +86,7 @@ func (m *member) addFollowed(ctx context.Context, msg *message, in commit) error
 			return m.readAgain(ctx, why)
 		}
 	}
-	if !m.knowsLabels(msg.new) || !m.knowsLabels(msg.old) {
+	if !m.knowsLabels(msg) {
 		return m.readAgain(ctx, renamedLabel)
 	}
 	m.addChange(msg, in)

@@ -70,7 +70,30 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 			return err
 		}
 	}
+	if in.LSN >= p.Accepted && !m.knowsLabels(msg) {
+		if err := m.reloadLabels(ctx, msg); err != nil {
+			return err
+		}
+	}
 	m.addRows(msg, in)
+	return nil
+}
+
+// reloadLabels learns the labels that were added during the session. It stops the source if a change has a label that
+// its enum lacks even now.
+func (m *member) reloadLabels(ctx context.Context, msg *message) error {
+	all, err := m.session.verifyNow(ctx)
+	if err != nil {
+		return err
+	}
+	for i, f := range m.fields {
+		if now := all[m.index].table.Column(f.Name); now != nil {
+			m.fields[i].Labels = now.Labels
+		}
+	}
+	if !m.knowsLabels(msg) {
+		return m.stop(ctx, capture.Broken(renamedLabel))
+	}
 	return nil
 }
 
