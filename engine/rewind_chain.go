@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,10 @@ import (
 
 // rejoinTimeout is how long the workers of a pipeline may take to return to its group after a hold.
 const rejoinTimeout = 10 * time.Second
+
+// offerMargin is for how many epochs the time that a refusal offers should keep working. New rewind points replace older
+// points, and the hold of the next rewind takes a few epochs itself.
+const offerMargin = 16
 
 // ReaderOptions returns the options of a pipeline that is rewound because it reads another pipeline. Its Graph must be
 // the version that its workers run. Its Cluster, FS, StateDir and State are replaced by the values of the first
@@ -55,6 +60,11 @@ func RewindDownstream(ctx context.Context, o Options, to time.Time, why PauseInf
 	}
 	if err = c.hold(ctx, why); err == nil {
 		err = c.rewindFrom(ctx, 0, nil)
+	}
+	if _, refused := errors.AsType[*upgrade.RewindGapError](err); refused && !c.begun {
+		// A commit since the plan has replaced a rewind point. Only a plan finds the time that works now.
+		_, again := c.plan(ctx)
+		err = cmp.Or(again, err)
 	}
 	switch {
 	case err == nil:
@@ -140,23 +150,26 @@ func (c *chain) request(i int, to time.Time) upgrade.RewindRequest {
 
 // plan returns the plan of each member. If input is missing, the error suggests only a time that works for all members.
 func (c *chain) plan(ctx context.Context) ([]*RewindPlan, error) {
-	plans, err := c.planTo(ctx, c.to)
+	plans, err := c.planTo(ctx, c.to, 0)
 	if err == nil {
 		return plans, nil
 	}
 	if refused, ok := errors.AsType[*upgrade.RewindGapError](err); ok {
-		refused.FindEarliest(c.to, func(to time.Time) bool {
-			_, err := c.planTo(ctx, to)
-			return err == nil
-		})
+		for _, margin := range []uint64{0, offerMargin} { // the second search replaces the first time, if it finds one
+			refused.FindEarliest(c.to, func(to time.Time) bool {
+				_, err := c.planTo(ctx, to, margin)
+				return err == nil
+			})
+		}
 	}
 	return nil, c.explain(len(plans), err)
 }
 
 // planTo plans the rewind of all members to a time. If a member fails, planTo also returns the plans of the members
-// before it.
-func (c *chain) planTo(ctx context.Context, to time.Time) (plans []*RewindPlan, err error) {
+// before it. See upgrade.Link for the margin.
+func (c *chain) planTo(ctx context.Context, to time.Time, margin uint64) (plans []*RewindPlan, err error) {
 	for i, m := range c.members {
+		m.link.Margin = margin
 		err := m.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
 			plan, _, err := planRewind(ctx, s, last, c.request(i, to))
 			plans, m.runs = append(plans, plan), last.running || last.held

@@ -116,13 +116,22 @@ func (o *Outcome) AddRewindPoint(p *RewindPoint) bool {
 		return fmt.Sprintf("%s%d/%d/%d", pointPrefix, o.last.shard, level, (p.Epoch>>(level+1)+uint64(ahead))%pointSlots)
 	}
 	o.setSideRecord(keyAt(0), p)
-	kept := max(pointsKept/max(bits.Len64(p.Epoch), 1), 2)
-	for ahead := 1; ahead <= pointSlots-kept; ahead++ { // the next slots have the level's oldest points
+	for ahead := 1; ahead <= pointSlots-keptPerLevel(p.Epoch); ahead++ { // the next slots have the level's oldest points
 		if key := keyAt(ahead); o.last.sideValue(key) != nil {
 			o.setSideRecord(key, nil)
 		}
 	}
 	return true
+}
+
+// keptPerLevel returns how many points of one level a shard keeps at an epoch.
+func keptPerLevel(epoch uint64) int {
+	return min(max(pointsKept/max(bits.Len64(epoch), 1), 2), pointSlots)
+}
+
+// Outlasts reports whether the epochs up to a given epoch cannot replace the point.
+func (p *RewindPoint) Outlasts(epoch uint64) bool {
+	return p.Epoch+uint64(keptPerLevel(epoch))<<(bits.TrailingZeros64(p.Epoch)+1) > epoch
 }
 
 // DropPointsAfter deletes the points that lie after a source record which the epoch reprocesses. The record's results

@@ -39,6 +39,8 @@ type Link struct {
 	Inputs []committed.ChainRewind
 	// Outputs are this pipeline's own rewinds, including the present rewind. Planning sets them.
 	Outputs []committed.ChainRewind
+	// Margin, if not 0, makes a plan ignore the rewind points that can be replaced within so many epochs of the newest.
+	Margin uint64
 }
 
 // chainRewind is the part of a rewind's plan that concerns its chain.
@@ -78,11 +80,13 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 	if err := r.findEnds(ctx); err != nil {
 		return err
 	}
-	for _, point := range r.last.RewindPoints() {
+	points := r.last.RewindPoints()
+	for _, point := range points {
 		if slices.ContainsFunc(point, r.isTooLate) {
 			break
 		}
-		if !slices.ContainsFunc(point, r.isUnfit) {
+		lasts := r.link.Margin == 0 || point[0].Outlasts(points[len(points)-1][0].Epoch+r.link.Margin)
+		if lasts && !slices.ContainsFunc(point, r.isUnfit) {
 			c.point = point
 		}
 	}
