@@ -56,6 +56,18 @@ func gapTests() map[string]func(*testing.T, *database) {
 		db.must("insert into t values (3, 'blue')")
 		p.expect("snapshot 1|calm", "snapshot 2|blue", "insert 3|blue")
 	}
+	tests["gap: label for a while, array"] = func(t *testing.T, db *database) {
+		db.must("create type mood as enum ('glad'); create table t (id int primary key, m mood[])")
+		p := db.tap("", "schema: {id: int64, m: string}")
+		p.expect()
+		db.must("alter type mood add value 'so, so'", `insert into t values (1, '{{glad,NULL},{"so, so",glad}}')`)
+		p.expect(`insert 1|{{glad,NULL},{"so, so",glad}}`)
+		p.interrupt()
+		db.must("alter type mood add value 'sad'", "insert into t values (2, '{glad,sad}')", "alter type mood rename value 'sad' to 'blue'")
+		p.expectGap("a label that was renamed since")
+		p.renew()
+		p.expect("insert 2|{glad,sad}")
+	}
 	return tests
 }
 

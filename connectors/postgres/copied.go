@@ -125,7 +125,7 @@ func (m *member) knowsLabels(msg *message) bool { return m.hasLabels(msg.new) &&
 func (m *member) hasLabels(tuple []capture.Value) bool {
 	for field, i := range m.layout {
 		f := &m.fields[field]
-		if f.Labels != nil && m.Needs(f.Name) && !f.Array && 0 <= i && i < len(tuple) && tuple[i].Presence == capture.Present && !slices.Contains(f.Labels, string(tuple[i].Text)) {
+		if f.Labels != nil && m.Needs(f.Name) && 0 <= i && i < len(tuple) && tuple[i].Presence == capture.Present && !f.hasOnlyLabels(tuple[i].Text) {
 			return false
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/operators/columnar"
@@ -48,6 +49,28 @@ func (f *fieldParser) appendElements(p *capture.Parser, elems *columnar.Buffer, 
 		}
 	}
 	return nil
+}
+
+// hasOnlyLabels reports whether a value of an enum, or each element of an array, is one of the field's labels.
+func (f *field) hasOnlyLabels(text []byte) bool {
+	if !f.Array {
+		return slices.Contains(f.Labels, string(text))
+	}
+	var parser fieldParser
+	_, rest, _ := bytes.Cut(text, []byte("{")) // the bounds can come first
+	for rest = bytes.TrimLeft(rest, "{},"); len(rest) > 0; rest = bytes.TrimLeft(rest, "{},") {
+		var element []byte
+		if end := bytes.IndexAny(rest, ",}"); rest[0] == '"' || end < 0 {
+			element, rest = parser.unquote(rest)
+		} else if element, rest = rest[:end], rest[end:]; string(element) == "NULL" {
+			continue
+		}
+		// In an array of a domain over an array, each element is an array again.
+		if !slices.Contains(f.Labels, string(element)) && (!bytes.Contains(element, []byte("{")) || !f.hasOnlyLabels(element)) {
+			return false
+		}
+	}
+	return true
 }
 
 // unquote returns the quoted element that begins text, and what follows it, or nil if it has no end.
