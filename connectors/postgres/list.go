@@ -62,8 +62,11 @@ func (f *field) hasOnlyLabels(text []byte) bool {
 		var element []byte
 		if end := bytes.IndexAny(rest, ",}"); rest[0] == '"' || end < 0 {
 			element, rest = parser.unquote(rest)
-		} else if element, rest = rest[:end], rest[end:]; string(element) == "NULL" {
-			continue
+		} else {
+			element, rest = rest[:end], rest[end:]
+			if string(element) == "NULL" {
+				continue
+			}
 		}
 		// In an array of a domain over an array, each element is an array again.
 		if !slices.Contains(f.Labels, string(element)) && (!bytes.Contains(element, []byte("{")) || !f.hasOnlyLabels(element)) {
