@@ -68,6 +68,23 @@ func gapTests() map[string]func(*testing.T, *database) {
 		p.renew()
 		p.expect("insert 2|{glad,sad}")
 	}
+	tests["gap: label in a composite type"] = func(t *testing.T, db *database) {
+		db.must("create type mood as enum ('glad'); create type pair as (m mood, n int); create table t (id int primary key, p pair)",
+			"alter table t replica identity full", "insert into t values (1, '(glad,1)')")
+		p := db.tap("", "schema: {id: int64, p: string}, table: {key: id}")
+		p.expect("snapshot 1|(glad,1)")
+		p.interrupt()
+		for _, sql := range []string{"alter type pair add attribute s text", "alter type mood add value 'sad' before 'glad'"} {
+			db.must(sql)
+			if v := p.verdict(); v.Broken || !strings.Contains(v.Reason, "a type within the column p was altered") {
+				t.Errorf("after %s, the verdict is %+v", sql, v)
+			}
+		}
+		db.must("alter type mood rename value 'glad' to 'calm'")
+		p.expectGap("had a label renamed")
+		p.rebuild()
+		p.expect("snapshot 1|(calm,1,)")
+	}
 	return tests
 }
 

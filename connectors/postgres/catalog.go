@@ -54,8 +54,6 @@ type migrationFacts struct {
 	Partitions map[uint32]partition // at any depth
 	// Missing has, for the table or each partition with rows, the value of the rows that are older than a column.
 	Missing map[uint32]map[string]string
-	// Nested has the version of the enums and composite types within a column, which decide how its values print.
-	Nested map[string]string
 }
 
 type partition struct {
@@ -79,13 +77,7 @@ var migrationQuery = treeQuery("t.oid") + `SELECT t.relnatts AS attributes,
 				AND NOT EXISTS (SELECT FROM pg_collation WHERE oid IN (partcollation[0], attcollation) AND NOT collisdeterministic))))
 		FROM pg_class c JOIN pg_inherits i ON i.inhrelid = c.oid WHERE t.relkind = 'p' AND c.oid = ANY (ARRAY(TABLE tree))) AS partitions,
 	(SELECT json_object_agg(c.oid, (SELECT json_object_agg(attname, array_to_string(attmissingval, '')) FROM pg_attribute WHERE attrelid = c.oid AND atthasmissing))
-		FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) AND c.relkind = 'r') AS missing,
-	(SELECT json_object_agg(a.attname, (WITH RECURSIVE used(oid) AS (SELECT a.atttypid UNION
-			SELECT unnest((SELECT ARRAY[y.typbasetype, y.typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)
-				|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.oid IN (rngtypid, rngmultitypid)) FROM pg_type y WHERE y.oid = used.oid)) FROM used)
-		SELECT sum(xmin::text::bigint)::text FROM (SELECT xmin FROM pg_enum WHERE enumtypid = ANY (ARRAY(TABLE used)) UNION ALL
-			SELECT xmin FROM pg_attribute WHERE attrelid = ANY (ARRAY(SELECT typrelid FROM pg_type WHERE oid = ANY (ARRAY(TABLE used))))) parts))
-		FROM pg_attribute a WHERE a.attrelid = t.oid AND a.atttypid >= 16384) AS nested`
+		FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) AND c.relkind = 'r') AS missing`
 
 // catalog is the tables that a source's patterns match, as of one moment.
 type catalog struct {

@@ -30,7 +30,7 @@ type columnState struct {
 	Type    string `json:"type"`    // see typeIdentity
 	Version string `json:"version"` // see tableFacts.Versions
 	Labels  labels `json:"labels,omitzero"`
-	Nested  string `json:"nested,omitempty"` // in place of Labels; see migrationFacts
+	Nested  string `json:"nested,omitempty"` // in place of Labels; see nestedTypes
 }
 
 type formerColumn struct {
@@ -90,7 +90,7 @@ func (t *catalogTable) state() tableState {
 		s.Publication = t.publication.Identity + " " + t.publication.Version
 	}
 	for _, c := range t.table.Columns {
-		column := columnState{Type: typeIdentity(c.Declared, c.DeclaredModifier), Version: t.Versions[c.Name], Nested: t.migration.Nested[c.Name]}
+		column := columnState{Type: typeIdentity(c.Declared, c.DeclaredModifier), Version: t.Versions[c.Name], Nested: t.Nested[c.Name].Version}
 		if c.Labels != nil && !c.Array {
 			column.Labels, column.Nested = labelsOf(c), ""
 		}

@@ -49,13 +49,29 @@ type tableFacts struct {
 	Unreadable    []string    // columns
 	Virtual       []string    // generated columns that are not stored
 	Collations    map[string]string
-	Versions      map[string]string // the xmin of each column's row in the catalog
-	Rows          int64             // an estimate
+	Versions      map[string]string      // the xmin of each column's row in the catalog
+	Nested        map[string]nestedTypes // by column
+	Rows          int64                  // an estimate
 	Relations     []relation
 	Heirs         []string // tables that inherit from it at any depth, other than partitions
 	Refusal       string   // see refusalQuery
 	Narrow        []string // publications that would make the server reject updates under REPLICA IDENTITY FULL
 }
+
+// nestedTypes describes the enums and composite types within a column, which decide how its values print.
+type nestedTypes struct {
+	Version string   // changes with any label or attribute
+	Labels  []string // of all the enums, in the order of their creation
+}
+
+// nestedQuery selects the nestedTypes of the column a.
+const nestedQuery = `WITH RECURSIVE used(oid) AS (SELECT a.atttypid UNION
+	SELECT unnest((SELECT ARRAY[y.typbasetype, y.typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)
+		|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.oid IN (rngtypid, rngmultitypid)) FROM pg_type y WHERE y.oid = used.oid)) FROM used)
+SELECT json_build_object('version', sum(xmin::text::bigint)::text,
+	'labels', (SELECT json_agg(enumlabel ORDER BY oid) FROM pg_enum WHERE enumtypid = ANY (ARRAY(TABLE used))))
+FROM (SELECT xmin FROM pg_enum WHERE enumtypid = ANY (ARRAY(TABLE used)) UNION ALL
+	SELECT xmin FROM pg_attribute WHERE attrelid = ANY (ARRAY(SELECT typrelid FROM pg_type WHERE oid = ANY (ARRAY(TABLE used))))) parts`
 
 // uniqueKey is a unique index that can stand in for a primary key.
 type uniqueKey struct {
@@ -104,6 +120,7 @@ var tableQuery = treeQuery("t.oid") + `SELECT pg_has_role(t.relowner, 'USAGE') A
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attgenerated = 'v' AND NOT attisdropped) AS virtual,
 	(SELECT json_object_agg(attname, attcollation::regcollation) FROM pg_attribute WHERE attrelid = t.oid AND attcollation <> 0) AS collations,
 	(SELECT json_object_agg(attname, xmin::text) FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0) AS versions,
+	(SELECT json_object_agg(a.attname, (` + nestedQuery + `)) FROM pg_attribute a WHERE a.attrelid = t.oid AND a.atttypid >= 16384) AS nested,
 	(SELECT sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(oid))) FROM pg_class c WHERE c.oid = ANY (ARRAY(TABLE tree)) AND c.relkind = 'r') AS rows,
 	(SELECT json_agg(m) FROM (SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) AS name, c.relkind AS kind, c.relfilenode::bigint AS file,
 		c.oid = t.oid AS root, c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,

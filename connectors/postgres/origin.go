@@ -30,7 +30,8 @@ type origin struct {
 	Labels             map[string]labels `json:"labels,omitempty"`
 	Zone               string            `json:"zone,omitempty"` // if a table's keys depend on it
 	KeyIndexes         []keyIndex        `json:"key_indexes,omitempty"`
-	Nested             map[string]string `json:"nested,omitempty"` // see columnState
+	Nested             map[string]string `json:"nested,omitempty"`        // see columnState
+	NestedLabels       map[string]labels `json:"nested_labels,omitempty"` // see nestedTypes
 	partitioning
 }
 
@@ -82,7 +83,7 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 		AllChanges: m.Mode != capture.InsertsOnly, NoSnapshot: !m.Snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
 		KeyIndexes: m.keyIndexes(f),
 		Columns:    map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
-		Nested: map[string]string{}, partitioning: f.partitioning(),
+		Nested: map[string]string{}, NestedLabels: map[string]labels{}, partitioning: f.partitioning(),
 	}
 	for _, name := range m.ColumnNames() {
 		c := f.table.Column(name)
@@ -93,8 +94,12 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 		if c.Labels != nil {
 			o.Labels[name] = labelsOf(*c)
 		}
-		if nested := f.migration.Nested[name]; m.Follows() && nested != "" && (c.Labels == nil || c.Array) {
-			o.Nested[name] = nested
+		nested := f.Nested[name]
+		if nested.Version != "" && (c.Labels == nil || c.Array && m.Follows()) {
+			o.Nested[name] = nested.Version
+		}
+		if c.Labels == nil && nested.Labels != nil {
+			o.NestedLabels[name] = labelsOf(pg.Column{Labels: nested.Labels})
 		}
 	}
 	return o

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
 // The server sends what it has, or nothing, and never says that something is missing. So a member compares
@@ -126,6 +127,7 @@ func (m *member) judgeColumns(f *facts, o *origin) connectors.Verdict {
 
 func judgeColumn(name string, f *facts, o *origin) connectors.Verdict {
 	labels, isEnum := o.Labels[name]
+	nestedLabels, hasEnum := o.NestedLabels[name]
 	switch was, now := o.Columns[name], f.table.Column(name); {
 	case was == "":
 	case now == nil:
@@ -134,8 +136,8 @@ func judgeColumn(name string, f *facts, o *origin) connectors.Verdict {
 		return capture.Retyped(name)
 	case isEnum && labels.renamed(*now):
 		return capture.Broken("a label of the column %s (%s) was renamed, and the server sends no rows for that", name, now.TypeName)
-	case o.Nested[name] != "" && o.Nested[name] != f.migration.Nested[name]:
-		return capture.Retyped(name)
+	case hasEnum && nestedLabels.renamed(pg.Column{Labels: f.Nested[name].Labels}):
+		return capture.Broken("an enum within the column %s (%s) was replaced or had a label renamed, and the server sends no rows for that", name, now.TypeName)
 	}
 	return capture.Fine
 }
@@ -148,6 +150,9 @@ func doubtColumn(name string, f *facts, o *origin) connectors.Verdict {
 	}
 	if now := f.table.Column(name); now != nil && o.Labels[name].altered(*now) {
 		return capture.Doubtful("a label of the column %s (%s) may have had another name for a while, which rows from that time would keep", name, now.TypeName)
+	}
+	if was := o.Nested[name]; was != "" && was != f.Nested[name].Version {
+		return capture.Doubtful("a type within the column %s was altered; if that changed how its values print, the server has sent no rows for it", name)
 	}
 	return capture.Fine
 }
