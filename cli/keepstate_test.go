@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -40,6 +41,8 @@ func TestKeepState(t *testing.T) {
 	t.Run("chain", r.keepChain)
 	t.Run("unread", r.keepUnread)
 	t.Run("rewound", r.keepRewound)
+	t.Run("unbounded", r.keepUnbounded)
+	t.Run("unbounded-chain", r.keepUnboundedChain)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
@@ -334,6 +337,46 @@ func (r release) keepRewound(t *testing.T) {
 	r.rewindToOrder(t, addr, 16)
 	killNode()
 	pack(t, dir, filepath.Join(r.dir, "rewound.tar.gz"))
+}
+
+func (r release) keepUnbounded(t *testing.T) {
+	r.keepClicks(t, "unbounded", []string{"windows", "shared", "shared", "closed", "once", "latest"}, func(addr string) {
+		untilOutput(t, "in 2 shards", "pipeline", "status", "shared", "--brokers", addr)
+		produceTo(t, addr, "clicks", 0, earlierClicks...)
+		untilCommitted(t, addr, len(earlierClicks), "windows", "shared", "closed", "once", "latest")
+		untilCounts(t, addr, "shared:shared", "a 00:00:00 2", "a 00:01:00 1", "b 00:00:00 2")
+	})
+}
+
+func (r release) keepUnboundedChain(t *testing.T) {
+	r.keepClicks(t, "unbounded-chain", []string{"minutes", "hours", "overall", "peak"}, func(addr string) {
+		produceTo(t, addr, "clicks", 0, earlierClicks...)
+		untilCommitted(t, addr, len(earlierClicks), "minutes")
+		untilRows(t, addr, "overall", `{"n":8}`)
+		untilRows(t, addr, "peak", `{"n":5}`)
+		untilOutput(t, "2026-01-01T00:0", "pipeline", "status", "hours", "-o", "json", "--brokers", addr) // its watermark
+	})
+}
+
+// keepClicks starts a worker for each name, calls feed, and kills all. It must end before the clock closes a window.
+func (r release) keepClicks(t *testing.T, archive string, pipelines []string, feed func(addr string)) {
+	dir, addr := t.TempDir(), ownAddress(t)
+	node, killNode := r.start(t, dir, "server", "--data", ".", "--listen", addr, "--registry-listen", "none")
+	node.until(t, "listening on")
+	millrace(t, "", "config", "set", "broker", "log.retention.ms=-1", "--brokers", addr).want(t, 0)
+	millrace(t, "", "topic", "create", "clicks", "--partitions", "1", "--brokers", addr).want(t, 0)
+	var kills []func()
+	for i, name := range pipelines {
+		b, kill := r.start(t, t.TempDir(), "run", r.pipeline(t, name+".yaml", "", ""), "--brokers", addr, "--data", ".", "--worker", fmt.Sprint(i))
+		b.until(t, "running "+name)
+		kills = append(kills, kill)
+	}
+	feed(addr)
+	for _, kill := range kills {
+		kill()
+	}
+	killNode()
+	pack(t, dir, filepath.Join(r.dir, archive+".tar.gz"))
 }
 
 // deleteAndRestore brings a topic back from a backup that has all its records. It calls meanwhile while the topic is gone.

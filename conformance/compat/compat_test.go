@@ -18,7 +18,7 @@ import (
 const root = "../.."
 
 // releases has the commit of each release.
-var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9", "c3066ce2"}
+var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9", "c3066ce2", "0f1b0934"}
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
