@@ -175,7 +175,7 @@ func (d Dating) through(n *Node, input int) Dating {
 	}
 	d.redated = d.Holder == nil || n.Verb == "top" && !windowOf(n)["of"].Set
 	d.anyOrder = d.anyOrder || !op.KeepsEventTime || op.EmitsChanges
-	d.moved = d.moved || !op.RisingTimes && timeInput(n) != input
+	d.moved = d.moved || !op.RisingTimes && !op.KeepsNewest && timeInput(n) != input
 	return d
 }
 

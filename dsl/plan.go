@@ -100,7 +100,7 @@ func (r *reader) checkSingleSource(d *draft) {
 
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
-	in := operators.PlanInput{Name: d.Name, Config: r.withUndeclared(r.legacy.configOf(d.Node)), ByCommit: r.byCommit(d)}
+	in := operators.PlanInput{Name: d.Name, Config: r.withUndeclared(r.legacy.configOf(d.Node)), ByCommit: r.byCommit(d), ReadOrder: inReadOrder(d.Node)}
 	var timed, untimed, undecided bool // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)

@@ -37,6 +37,12 @@ func (r *reader) sourceTable(d *draft) {
 	r.byName[d.tableOp.Name] = d.tableOp
 }
 
+// inReadOrder returns the operators.PlanInput.ReadOrder of an operator.
+func inReadOrder(n *Node) bool {
+	hasOwnTimes := func(source *Node) bool { return source.EventTime != nil && !source.EventTime.Arrival }
+	return strings.HasSuffix(n.Name, tableSuffix) || !slices.ContainsFunc(sourcesOf(n), hasOwnTimes)
+}
+
 // expire returns the `expire` of a table source, or the zero Value.
 func (d *draft) expire() spec.Value {
 	if d.tableOp == nil {

@@ -3,7 +3,6 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -140,8 +139,8 @@ func TestTheClockStartsBehindAFastClock(t *testing.T) {
 	})
 }
 
-// A table takes a partition's rows in their order, although the watermark does not show the misdated one.
-func TestALaterRowReplacesOneFromAFastClock(t *testing.T) {
+// A table compares the rows' own times, although the watermark does not show the one that is dated ahead.
+func TestARowFromAFastClockStaysTheNewest(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
@@ -157,7 +156,7 @@ sinks: {out: {from: short, topic: out}}`
 				}
 				s.click("in", 0, 2, 0)
 				time.Sleep(3 * time.Second)
-				if got := s.results(); !slices.ContainsFunc(got, func(row string) bool { return strings.Contains(row, `"v":2`) }) {
+				if got := s.results(); !slices.Equal(got, []string{`{"k":1,"v":1}`}) {
 					t.Errorf("the table has had %q", got)
 				}
 			})

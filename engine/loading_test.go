@@ -228,11 +228,11 @@ func keepDigits(r rune) rune {
 	return r
 }
 
-// TestLatestRowBehindLookup: as without the join, a partition's last row wins even if it is older.
+// TestLatestRowBehindLookup: as without the join, the newest row wins, or without event time a partition's last.
 func TestLatestRowBehindLookup(t *testing.T) {
 	t.Parallel()
 	const second = 1_000_000
-	for _, eventTime := range []string{"", ", event_time: {field: at, out_of_order: 1m}"} {
+	for eventTime, want := range map[string]string{"": "set 1 3", ", event_time: {field: at, out_of_order: 1m}": "set 1 5"} {
 		j := newMemJob(t, `
 sources:
   scans: {scans: {}`+eventTime+`}
@@ -249,8 +249,8 @@ sinks:
 			"depots": {step: 10, splits: [][]memRow{memRows(0, 10)}},
 		})
 		got := j.run(0)["out"]
-		if !slices.Contains(got, "set 1 3") {
-			t.Errorf("%q: the table's changes are %q, want the row with the value 3", eventTime, got)
+		if !slices.Contains(got, want) {
+			t.Errorf("%q: the table's changes are %q, want %q", eventTime, got, want)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 const tableSource = `
@@ -170,10 +169,9 @@ func keysOfEither(splits [][]memRow) map[string]string {
 func latestBy(splits [][]memRow, key func(memRow) string) map[string]memRow {
 	latest, times := map[string]memRow{}, map[string]int64{}
 	for _, rows := range splits { // of equal times the higher split
-		top := columnar.MinTime
 		for _, r := range rows {
-			if top = max(top, r.at); top >= times[key(r)] {
-				latest[key(r)], times[key(r)] = r, top
+			if r.at >= times[key(r)] {
+				latest[key(r)], times[key(r)] = r, r.at
 			}
 		}
 	}

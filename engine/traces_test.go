@@ -61,7 +61,7 @@ var tracedNodes = []struct{ name, operator, sink, want string }{
 	{name: "unmatched", operator: "from: {left: filtered, right: odd}, join: {on: k, within: 1s, keep: left, prefix: r_}", want: "a2 c4 c6"},
 
 	{name: "latest", operator: "from: in, table: {key: k, order: -n}", want: "a1 b- c4 d7"},
-	{name: "deleted", operator: "from: in, table: {key: k, delete: n == 6}", want: "a- a2 b- c4 d7 tombstone6"},
+	{name: "deleted", operator: "from: in, table: {key: k, delete: n == 6}", want: "a- a1 b- c4 d7 tombstone6"},
 	{name: "totals", operator: "from: in, aggregate: {by: k, compute: {c: count()}}", want: "a- a1 b- c4 c6 d7"},
 	{name: "ranking", operator: "from: latest, top: {rows: 1, by: k, order: n}", want: "a1 b- c4 d7"},
 	{name: "rekeyed", operator: "from: latest, table: n", want: "a1 b- c4 d7"},

@@ -70,6 +70,9 @@ type PlanInput struct {
 	Watermarks []bool
 	// ByCommit is set if the inputs are eligible for Plan.ByCommit.
 	ByCommit bool
+	// ReadOrder is set if a row is newer than the rows that were read before it, whatever their event times. That
+	// holds for the changes of a source with `table`, and for the time of arrival.
+	ReadOrder bool
 }
 
 // Table describes an input or output whose rows are valid until they are replaced.
@@ -132,6 +135,9 @@ type Plan struct {
 	// RisingTimes makes event times non-decreasing within each split. If the source declares no
 	// event time, the record timestamp is used where there is one.
 	RisingTimes bool
+	// KeepsNewest declares that a keyed operator emits a table of each key's newest row by the rows' own event times,
+	// in any order of arrival. It excludes RisingTimes.
+	KeepsNewest bool
 	// Changes marks table inputs for which Process receives every change that the source read,
 	// instead of each epoch's net result. A change's event time is when it takes effect:
 	// non-decreasing within its split, and below SinceEver if it is valid from the beginning of

@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ func TestTable(t *testing.T) {
 	rows := []operatortest.Row{
 		{Values: []any{1, "a", "first"}, At: 50},
 		{Values: []any{9, "b", "gone"}, At: 60},
-		{Values: []any{8, "a", nil}, At: 10}, // the later row of a partition, whatever its time
+		{Values: []any{8, "a", nil}, At: 10}, // an old row, although it is read later
 		{Values: []any{3, "c", "x"}, At: 5, Split: 1},
 		{Values: []any{2, "c", "gone"}, At: 60, Split: 1},
 		{Values: []any{2, "a", "other"}, At: 60, Split: 1}, // of equal times the higher partition
@@ -103,8 +104,23 @@ func TestTableOfTable(t *testing.T) {
 	}
 }
 
+// sourceTableSpec plans the table of a source.
+func sourceTableSpec() *operators.Spec {
+	s := *tableSpec
+	s.Plan = func(in operators.PlanInput) (*operators.Plan, error) {
+		in.ReadOrder = true
+		return tableSpec.Plan(in)
+	}
+	return &s
+}
+
 // TestTableAgainstModel compares a table of random changes with a loop over them.
 func TestTableAgainstModel(t *testing.T) {
+	t.Run("by event time", func(t *testing.T) { compareTableWithModel(t, tableSpec) })
+	t.Run("in read order", func(t *testing.T) { compareTableWithModel(t, sourceTableSpec()) })
+}
+
+func compareTableWithModel(t *testing.T, spec *operators.Spec) {
 	schema := operatortest.Schema(t, "k: int64|null, v: int64, gone: bool")
 	seed := testseed.Get(t)
 	for i := range uint64(testseed.Size(3, 20)) {
@@ -122,7 +138,10 @@ func TestTableAgainstModel(t *testing.T) {
 				r.Values[0] = nil
 			}
 			rows = append(rows, r)
-			time := max(r.At, top[r.Split])
+			time := r.At
+			if spec != tableSpec {
+				time = max(time, top[r.Split])
+			}
 			top[r.Split] = time
 			k := r.Values[0]
 			if old, ok := latest[k]; ok && (time < old.time || time == old.time && int(r.Split) < old.split) {
@@ -144,10 +163,25 @@ func TestTableAgainstModel(t *testing.T) {
 			}
 		}
 		slices.Sort(want)
-		operatortest.Test(t, operatortest.Case{Spec: tableSpec, Schema: schema, Rows: rows, Want: want,
+		operatortest.Test(t, operatortest.Case{Spec: spec, Schema: schema, Rows: rows, Want: want,
 			Config: operatortest.Config{"key": []string{"k"}, "delete": "gone"}})
 		if t.Failed() {
 			t.Fatalf("seed %d, run %d", seed, i)
+		}
+	}
+}
+
+// A phone uploaded an old position, which replaced the newest one or brought a deleted phone back.
+func TestAnOldRowChangesNothing(t *testing.T) {
+	for expire, want := range map[string]rigOutput{"never": {"1 1 1 ": 1, "3 6 1 ": 1}, "2h": {"3 6 1 ": 1}} {
+		r := newTableRig(t, operatortest.Case{Spec: tableSpec, Config: operatortest.Config{"key": "k", "delete": "v == 0", "expire": expire}}, rigUnlimited)
+		r.send(0, 0, []rigRow{{k: 1, id: 1, v: 1, at: 20}, {k: 2, id: 2, v: 0, at: 20}, {k: 1, id: 3, v: 1, at: 10}})
+		r.advance(0, 3*rigHour)
+		r.commit()
+		r.send(0, 0, []rigRow{{k: 1, id: 4, v: 1, at: 15}, {k: 2, id: 5, v: 1, at: 15}, {k: 3, id: 6, v: 1, at: 2 * rigHour}})
+		r.commit()
+		if !maps.Equal(r.out, want) {
+			t.Errorf("with expire: %s the table is %v, want %v", expire, r.out, want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func verbsOverTables() map[string]operatortest.Case {
 			Config: operatortest.Config{"on": operatortest.Config{"left": left, "right": "k"}, "keep": keep, "prefix": "r_"}}
 	}
 	return map[string]operatortest.Case{
-		"table":         {Spec: tableSpec, Config: operatortest.Config{"key": "id"}},
+		"table":         {Spec: sourceTableSpec(), Config: operatortest.Config{"key": "id"}},
 		"re-keyed":      {Spec: tableSpec, Table: byID, Config: operatortest.Config{"key": "k", "order": "v"}},
 		"top":           {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "by": "k", "order": "v desc"}},
 		"ties":          {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "ties": true, "by": "k", "order": "v % 3 desc"}},

@@ -51,6 +51,9 @@ type Fingerprints struct {
 	// Programs holds the programHash of each Go operator that has been rebuilt, by stable name. The entry ends when the
 	// operator runs with another build or other settings.
 	Programs map[string]string `json:"programs,omitempty"`
+	// Newest has the stable names of the tables that have kept the newest row by event time ever since they began or
+	// were rebuilt. The tables of earlier releases kept the row that was read last.
+	Newest map[string]bool `json:"newest,omitempty"`
 	// IntegerQueries holds dsl.Graph.IntegerQueries. It is nil, and not empty, if an earlier release wrote the record.
 	IntegerQueries []string `json:"integer_queries,omitzero"`
 	// Assumed lists the operators and targets that existed before epochs recorded fingerprints. Their fingerprints are
@@ -80,7 +83,7 @@ const Refreshing = "refreshing"
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
-		maps.Equal(f.Programs, o.Programs) &&
+		maps.Equal(f.Programs, o.Programs) && maps.Equal(f.Newest, o.Newest) &&
 		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && f.hasColumnsOf(o)
 }
 
@@ -107,7 +110,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
-		Selected: map[string][]string{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
+		Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -121,6 +124,9 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 		c.addPaths(f, n, last)
 		if hash := was.Programs[as]; hash != "" && hash == programHash(n) {
 			f.Programs[as] = hash
+		}
+		if n.Op.KeepsNewest && (was.Newest[as] || last.lacksOperator(as)) {
+			f.Newest[as] = true
 		}
 		if n.PartOf != "" && !plan.ReadsOnlyTables(n) {
 			f.Parts[as] = PartHash(n)
@@ -188,6 +194,19 @@ func (r *Record) Assumes(kind dsl.Kind, as, id string) bool {
 		return r.Names.Owners(kind)[as] != ""
 	}
 	return slices.Contains(r.Fingerprints.Assumed, id)
+}
+
+// lacksOperator reports whether the record shows that the pipeline had no operator with a stable name.
+func (r *Record) lacksOperator(as string) bool {
+	if r.Names == nil { // the first release recorded no names
+		return r.Epoch == 0
+	}
+	return r.Names.Owners(dsl.Operator)[as] == ""
+}
+
+// MayHoldOldRows reports whether an old row may have replaced a newer row in a table; see Fingerprints.Newest.
+func (c *Epoch) MayHoldOldRows(n *dsl.Node) bool {
+	return n.Op.KeepsNewest && !c.Fingerprints.Newest[c.StableName(n)]
 }
 
 // confirm records that an operator or target has been computed from the whole table.
@@ -406,6 +425,9 @@ func (c *Epoch) Rebuilt(n *dsl.Node) {
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
 	if hash := programHash(n); hash != "" {
 		c.Fingerprints.Programs[as] = hash
+	}
+	if n.Op.KeepsNewest {
+		c.Fingerprints.Newest[as] = true
 	}
 	c.recordRebuild(n)
 	c.recordForgottenWindows(n)

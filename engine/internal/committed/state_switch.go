@@ -122,7 +122,7 @@ func renamed[V any](s *Switch, entries map[string]V) map[string]V {
 func (s *Switch) moveFingerprints() {
 	c, was := s.last, *s.last.Fingerprints
 	was.Expressions, was.Streams = renamed(s, was.Expressions), renamed(s, was.Streams)
-	was.Programs = renamed(s, was.Programs)
+	was.Programs, was.Newest = renamed(s, was.Programs), renamed(s, was.Newest)
 	was.Formats, was.Assumed = map[string]string{}, nil
 	for id, hash := range c.Fingerprints.Formats {
 		operator, source, _ := strings.Cut(id, " ")

@@ -27,7 +27,7 @@ func (b *Builder) setFloors() {
 		if plan.EmitsByWatermark(n) {
 			st.exchange.Floor = at
 		}
-		if n.Op.Expires {
+		if anyOrder := n.Op.KeepsNewest && !n.Config.Values["order"].Set; n.Op.Expires && !anyOrder {
 			for _, t := range st.tasks {
 				t.oldRows = oldRows{until: at, file: b.env.Plan.Graph.Path}
 			}

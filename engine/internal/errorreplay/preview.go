@@ -107,6 +107,8 @@ func effectOn(n *dsl.Node, reached, rebuilt bool) string {
 		return "takes those whose key has not changed since; the others are reported as not replayable"
 	case n.Op.RisingTimes:
 		return "takes those whose key has no newer row; a key that was deleted since can come back"
+	case n.Op.KeepsNewest:
+		return "takes those whose key has no newer row or delete"
 	case n.DecidesLate:
 		return "takes those whose window is still open; the others are late"
 	}

@@ -121,23 +121,11 @@ func (t table) String() string {
 func (t table) apply(in ...relation) relation {
 	out := in[0].keyedOutput()
 	out.table, out.key = true, t.key
-	time := func(r row) int64 {
-		if r.undecided {
-			return r.latest
-		}
-		return r.time
-	}
 	for _, group := range groups(in[0].rows, t.key) {
 		group = sorted(group, func(a, b row) int {
-			return cmp.Or(compareNumbers(a.values.get(t.order), b.values.get(t.order)), cmp.Compare(time(a), time(b)))
+			return cmp.Or(compareNumbers(a.values.get(t.order), b.values.get(t.order)), cmp.Compare(a.time, b.time))
 		})
 		last := group[len(group)-1]
-		for _, r := range group {
-			otherFile := r.place.source != last.place.source || r.place.split != last.place.split
-			if otherFile && r.undecided && r.watermarkAtMost > r.watermark && r.piece > last.piece {
-				panic(undetermined("an appended row may count as newer, if its file has followed another"))
-			}
-		}
 		if t.delete == nil || !t.delete.holds(last) {
 			out.rows = append(out.rows, row{values: last.values})
 		}

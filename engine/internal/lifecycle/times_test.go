@@ -71,8 +71,8 @@ func (e expiring) String() string {
 
 func (e expiring) apply(in ...relation) relation {
 	counted := func(r row) int64 { return max(r.time, r.watermark) }
-	if _, isTable := e.verb.(table); isTable {
-		counted = func(r row) int64 { return r.latest }
+	if t, isTable := e.verb.(table); isTable && t.order == "" {
+		counted = func(r row) int64 { return r.time }
 	}
 	living, watermark := in[0].emptied(), e.lastWatermark(in[0].rows)
 	for _, group := range groups(in[0].rows, []string{"k"}) {

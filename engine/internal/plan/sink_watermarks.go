@@ -31,7 +31,7 @@ func (p *Plan) CarriesWatermark(n *dsl.Node) bool {
 	}
 	// A table's rows have no event time. But a table that keeps the latest rows of a stream still shows that time in a
 	// column.
-	isOther := func(f *Fragment) bool { return f.Head.Op == nil || !f.Head.Op.RisingTimes }
+	isOther := func(f *Fragment) bool { return f.Head.Op == nil || !f.Head.Op.RisingTimes && !f.Head.Op.KeepsNewest }
 	return column != "" && !slices.ContainsFunc(p.FragmentsOf(n), isOther) && !slices.ContainsFunc(sources, p.IsTableSource)
 }
 

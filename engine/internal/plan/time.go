@@ -195,9 +195,9 @@ func (p *Plan) ReleasesAtEnd(source *dsl.Node) bool {
 	return !p.Graph.Bounded() || p.Tables[source] && source.Source.Whole
 }
 
-// KeepsOwnWatermarks reports whether the splits of a bounded source never adopt the watermark of other splits. A table
-// dates a row no earlier than its split's watermark. With an adopted watermark, an old row that is appended to a file
-// would therefore replace newer rows. That risk is accepted only where an operator waits for the watermark.
+// KeepsOwnWatermarks reports whether the splits of a bounded source never adopt the watermark of other splits. A source's
+// table dates a change no earlier than its split's watermark. With an adopted watermark, an old change that is appended to
+// a file would therefore replace newer rows. That risk is accepted only where an operator waits for the watermark.
 func (p *Plan) KeepsOwnWatermarks(source *dsl.Node) bool {
 	if !source.Source.Bounded || source.EventTime == nil || source.EventTime.Arrival || p.Tables[source] {
 		return false

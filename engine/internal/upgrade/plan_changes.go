@@ -181,6 +181,8 @@ func requestedStaleReason(p *planner, n *dsl.Node) string {
 		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, outdatedReading(p.past, renewed[0]))
 	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.staleReason(n) == "" && p.last.CodeMayDiffer(n):
 		return "its Go code or its settings may have changed"
+	case p.last.MayHoldOldRows(n) && p.past.staleReason(n) == "":
+		return "it has kept the rows that were read last, which may not be the newest"
 	}
 	return ""
 }

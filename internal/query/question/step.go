@@ -43,7 +43,7 @@ func (p *planner) add(step, verb string, values map[string]spec.Value) error {
 	maps.Copy(config.Values, values)
 	no := []bool{false}
 	plan, err := s.Plan(operators.PlanInput{Name: step, Config: config, Inputs: []*columnar.Schema{p.Schema}, Tables: []*operators.Table{p.Table},
-		EventTime: []bool{p.Table == nil}, Changes: no, Whole: no, Derived: no, Watermarks: no})
+		EventTime: []bool{p.Table == nil}, Changes: no, Whole: no, Derived: no, Watermarks: no, ReadOrder: step == LatestStep})
 	if err != nil {
 		return p.explain(err)
 	}

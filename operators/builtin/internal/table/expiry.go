@@ -41,6 +41,8 @@ type ExpiryPlan struct {
 	schema  *columnar.Schema
 	key     verb.Key
 
+	byOwnTime bool // a key's newest row by event time is its result; see Expiry
+
 	flags, late []string // see WithFlags
 }
 
@@ -95,7 +97,9 @@ type ExpirableState interface {
 //  4. The rest wait until the watermark has passed them. They are applied in order, each after its key
 //     has expired if the gap is still there.
 //
-// A row behind its partition's watermark counts as of that watermark, so none is late.
+// A row behind its partition's watermark counts as of that watermark, so none is late. But with byOwnTime a key lasts
+// until E after the event time of its newest row, whenever that row arrives. So no row waits, and a row that is older
+// than an expired row or delete has expired itself.
 type Expiry struct {
 	ExpiryPlan
 	owner Expiring
@@ -138,6 +142,9 @@ func (e *Expiry) Process(b *columnar.Batch, out operators.Output) error {
 	if err := e.times.begin(); err != nil {
 		return err
 	}
+	if e.byOwnTime {
+		return e.admit(b, b.EventTime, out)
+	}
 	e.at = slices.Grow(e.at[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
 		e.at[i] = max(b.EventTime[i], e.watermark)
@@ -151,6 +158,10 @@ func (e *Expiry) Process(b *columnar.Batch, out operators.Output) error {
 // admit applies the rows of b that need not wait, and stores the others. at holds the time that counts for each row.
 func (e *Expiry) admit(b *columnar.Batch, at []int64, out operators.Output) error {
 	e.now = slices.AppendSeq(e.now[:0], b.Selected())
+	if e.byOwnTime {
+		cutoff := verb.Cutoff(e.watermark, e.after)
+		e.now = slices.DeleteFunc(e.now, func(i int32) bool { return at[i] <= cutoff })
+	}
 	if e.ordered {
 		if err := e.setAside(b, at); err != nil {
 			return err

@@ -24,8 +24,8 @@ import (
 // of windows and interval joins have no position). This is a total order, so the winner does not
 // depend on arrival. For rows with neither time nor position, the last to arrive wins.
 //
-// A deleted key keeps a tombstone as long as an older row can arrive: until the watermark
-// passes the delete or, with `order`, until the key expires.
+// A deleted key keeps a tombstone as long as an older row can arrive, which is until the key expires. Only if times
+// rise within each split, and there is no `order`, does the tombstone go when the watermark passes the delete.
 type Latest struct {
 	verb.NoHooks
 	keyIndexes   []int
@@ -34,6 +34,8 @@ type Latest struct {
 	order        int    // index in eval of the `order` expression; -1 for none
 	remove       int    // index in eval of the `delete` expression; -1 for none
 	layout       string // the state layout, if this Latest is a table operator
+
+	dropsTombstones bool // the watermark ends a tombstone
 
 	view     *statestore.View
 	state    *statestore.Tables // one table, the rows by key
@@ -229,7 +231,7 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 		if err := l.offer(slots[j], &next); err != nil {
 			return err
 		}
-		if next.words[latestKind] == isDeleted && l.order < 0 && b.EventTime != nil {
+		if next.words[latestKind] == isDeleted && l.dropsTombstones && b.EventTime != nil {
 			l.deleted = append(l.deleted, i)
 		}
 	}
@@ -346,7 +348,7 @@ func (l *Latest) Watermark(t int64, out operators.Output) error {
 			return err
 		}
 	}
-	if t == columnar.MaxTime {
+	if t == columnar.MaxTime || !l.dropsTombstones {
 		return nil
 	}
 	return l.deletes.expire(l.state, t)

@@ -15,7 +15,9 @@ const currentCopies = latestOffset
 // NewLookup returns a table that a join looks rows up in, keyed by the given columns. It emits no changes. Open it with
 // OpenRows.
 func NewLookup(schema *columnar.Schema, key []int) *Latest {
-	return newLatest(schema, key, nil, -1, -1)
+	l := newLatest(schema, key, nil, -1, -1)
+	l.dropsTombstones = true
+	return l
 }
 
 // Locate looks up all keys of a batch, which is faster than one key at a time. Row then returns the matches.

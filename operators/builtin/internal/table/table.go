@@ -26,7 +26,7 @@ var tableSpec = &operators.Spec{
 	Doc:     tableDoc,
 	Fields: []spec.Field{
 		{Name: "key", Type: spec.Names, Primary: true, Doc: "the columns that identify a row; required unless `row_id` is set", Example: "device"},
-		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over time", Example: "version"},
+		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over the event time", Example: "version"},
 		{Name: "delete", Type: spec.Expr, Doc: "a row for which this is true deletes its key", Example: `status == "gone"`},
 		ExpireField,
 		{Name: RowID, Type: spec.String, Doc: "in place of `key`: keeps every row, and adds a key column of this name", Example: "id"},
@@ -50,10 +50,11 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	} else if len(c.Get("key").Names) == 0 {
 		c.Errorf(c.Get("key").Pos, "empty", "a table needs at least one key column")
 	}
+	byTime := in.Tables[0] == nil && in.EventTime[0] && !in.ReadOrder
 	plan := &operators.Plan{
 		Output: schema, Through: verb.AllThrough(schema), Table: &operators.Table{Key: key.Names},
 		Class: operators.Convergent, Key: [][]string{key.Names},
-		Positions: true, RisingTimes: true,
+		Positions: true, RisingTimes: !byTime, KeepsNewest: byTime,
 		StateVersion: tableStateVersion,
 		KeepsTraces:  true,
 	}
@@ -80,6 +81,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		}
 	}
 	expiry := PlanExpiry(c, in, key, order >= 0, plan)
+	expiry.byOwnTime = byTime && order < 0
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
@@ -96,6 +98,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	create := func() *Latest {
 		l := newLatest(schema, key.Indexes, programs, order, remove)
 		l.expires, l.layout = expiry, layout
+		l.dropsTombstones = !byTime && order < 0
 		return l
 	}
 	plan.New = func() (operators.Operator, error) { return create(), nil }
