@@ -51,7 +51,7 @@ func ExampleTry() {
 	minutes, err := millrace.Try[Minute](`
 pipeline: per_minute
 sources:
-  clicks: {app: {}, schema: {at: timestamp}, event_time: at}
+  clicks: {app: {}, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   counted: {from: clicks, aggregate: {window: {tumbling: 1m}, compute: {clicks: count()}}}
 sinks:

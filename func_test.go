@@ -31,7 +31,7 @@ func TestLayoutsHoldNoKey(t *testing.T) {
 	g, err := dsl.Parse("p.yaml", []byte(strings.ReplaceAll(`
 pipeline: p
 sources:
-  in: {topic: in, schema: {s: string, at: timestamp}, event_time: at}
+  in: {topic: in, schema: {s: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   a: {from: in, aggregate: {by: {k: 'KEYED'}, compute: {n: 'count_distinct(KEYED) where KEYED != ""', m: 'max(KEYED) + ""'}}}
   b: {from: in, aggregate: {by: s, window: {last: 1m}, compute: {n: 'max(KEYED)'}}}

@@ -60,7 +60,7 @@ func TestKeyedAcrossReleases(t *testing.T) {
 pipeline: visits
 on_error: %s
 options: {state_partitions: 1}
-sources: {in: {file: %q, format: json, schema: {user: string, pages: int64, bonus: int64, at: timestamp}, event_time: at}}
+sources: {in: {file: %q, format: json, schema: {user: string, pages: int64, bonus: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators: {seen: {from: in, visits: {by: {name: upper(user)}, expire: never}}}
 sinks: {out: {from: seen, file: %q}}`, onError, in, out), millrace.Data(filepath.Join(dir, "data")), millrace.Logger(slog.New(slog.DiscardHandler)))
 		if err == nil {

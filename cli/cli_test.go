@@ -162,7 +162,7 @@ sources:
       fields:
         - {name: user, kind: name, prefix: u, count: 10}
         - {name: at, kind: time, step: 10ms}
-    event_time: {field: at}
+    event_time: {field: at, out_of_order: 0s}
 operators:
   per_user:
     from: rows

@@ -24,7 +24,7 @@ const (
 	badOrder  = `{"id":"b", "shop":"lima","qty":"a few","at":1700000000000,"undeclared":true}`
 
 	deadLetterPipeline = `pipeline: %s
-sources: {orders: {%s, format: json, schema: {id: string, shop: string, qty: string, at: timestamp}, event_time: at}}
+sources: {orders: {%s, format: json, schema: {id: string, shop: string, qty: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators: {%s}
 sinks: {out: {from: n, stdout: {}}, dead: {from: errors, %s}}
 `

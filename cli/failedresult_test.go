@@ -23,7 +23,7 @@ func TestFailedResultNamesItsGroup(t *testing.T) {
 	for _, c := range cases[:testseed.Size(1, len(cases))] {
 		run := func(value, moreSinks string) outcome {
 			path := file(t, "p.yaml", fmt.Sprintf(`pipeline: p
-sources: {trips: {file: %q, format: csv, schema: {zone: string, tip: decimal(2), fare: decimal(2), n: int64, at: timestamp}, event_time: {field: at}}}
+sources: {trips: {file: %q, format: csv, schema: {zone: string, tip: decimal(2), fare: decimal(2), n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators: {tips: {from: trips, aggregate: {by: [zone], %s compute: {x: %q}}}}
 sinks: {out: {from: tips, stdout: {}, format: json}, %s}
 `, trips, c.window, value, moreSinks))

@@ -12,7 +12,7 @@ func TestJoinWithFilteredReferenceFile(t *testing.T) {
 	inFolder(t, map[string]string{"p.yaml": `
 pipeline: shop
 sources:
-  sales: {file: sales.csv, format: csv, schema: {sku: string, at: timestamp}, event_time: at}
+  sales: {file: sales.csv, format: csv, schema: {sku: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   products: {file: products.csv, format: csv, schema: {id: string, name: string, active: bool}, table: id}
 operators:
   current: {from: products, filter: active}

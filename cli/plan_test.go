@@ -13,7 +13,7 @@ import (
 
 const countedPipeline = `pipeline: counted
 sources:
-  clicks: {topic: clicks, schema: {user: string, at: timestamp(ms)}, event_time: at}
+  clicks: {topic: clicks, schema: {user: string, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s}}
 operators:
   NAME: {from: clicks, aggregate: {by: [user], window: {tumbling: 1h}, compute: {clicks: COMPUTE}}}
 sinks:

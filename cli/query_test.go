@@ -216,7 +216,7 @@ func TestQueryOfAComponent(t *testing.T) {
 	t.Parallel()
 	pipeline := file(t, "p.yaml", fmt.Sprintf(`pipeline: p
 sources:
-  sales: {file: {path: %q, follow: true}, schema: {at: timestamp, city: string|null, qty: int64}, event_time: at}
+  sales: {file: {path: %q, follow: true}, schema: {at: timestamp, city: string|null, qty: int64}, event_time: {field: at, out_of_order: 0s}}
   cities: {file: %q, schema: {city: string, land: string}, table: city}
 operators:
   placed: {from: {left: sales, right: cities}, join: {on: city}}

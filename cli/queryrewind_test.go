@@ -12,7 +12,7 @@ import (
 // rewoundSinks has a sink of each kind. In each, n adds up to the number of rows so far.
 const rewoundSinks = `pipeline: p
 sources:
-  in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: at}
+  in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   untimed: {topic: {name: copy, end: latest}, schema: {n: int64}}
 operators:
   named: {from: in, set: {key: city}}
@@ -175,7 +175,7 @@ func TestQueryAfterAKeyHasAnotherExpression(t *testing.T) {
 	t.Parallel()
 	sales := file(t, "sales.csv", "city,at\nlima,2026-01-01T01:00:00Z\nlima,2026-01-01T02:00:00Z\n")
 	p := newQueriedPipeline(t, `pipeline: p
-sources: {in: {file: `+sales+`, format: csv, schema: {city: string, at: timestamp}, event_time: at}}
+sources: {in: {file: `+sales+`, format: csv, schema: {city: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators:
   named: {from: in, set: {name: trim(city), other: 1}}
   hourly: {from: named, aggregate: {by: {key: name + "x"}, window: {tumbling: 1h}, compute: {n: count()}}}
@@ -198,7 +198,7 @@ sinks: {hours: {from: hourly, topic: hours}}`)
 func TestQueryKeepsResultsOfDeletedInput(t *testing.T) {
 	t.Parallel()
 	p := newQueriedPipeline(t, `pipeline: p
-sources: {in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: at}}
+sources: {in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 sinks: {plain: {from: in, topic: plain}}`)
 	p.produce("lima 01", "lima 02", "lima 03")
 	p.run()
@@ -213,7 +213,7 @@ func TestRewindFitsWindowsToAZone(t *testing.T) {
 	t.Parallel()
 	p := newQueriedPipeline(t, `pipeline: p
 sources:
-  in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: at}
+  in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   closed: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}}}
   changing: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}, emit: on_change}}

@@ -66,7 +66,7 @@ func (p *queriedPipeline) send(topic string, records ...string) {
 	millrace(p.t, strings.Join(records, "\n")+"\n", "produce", topic, "-K", " ", "-b", p.addr).want(p.t, 0)
 }
 
-const queriedRows = "pipeline: p\nsources:\n  in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: at}\n"
+const queriedRows = "pipeline: p\nsources:\n  in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}\n"
 
 // Each run over grown input wrote the open windows again. Unless the sink had a plain key, a query counted every copy.
 func TestQueryLeavesOutOutdatedResults(t *testing.T) {

@@ -175,7 +175,7 @@ func TestQuerySkipsRowGroups(t *testing.T) {
 	component("schema: {id: int64}", "map: {id: id}").wantAnswer(t, "id;21", "of 4 read")
 	component("schema: {id: int64, u32: int64}", "map: {id: u32, u32: id}").wantAnswer(t, "id", "of 0 read")
 	component("schema: {id: int64}", "set: {id: 'id == 3 ? 21 : 0'}").wantAnswer(t, "id;21", "of 40 read")
-	component("schema: {id: int64, at: timestamp}, event_time: {field: at}", "filter: id > 20").wantAnswer(t, "id;21", "of 40 read")
+	component("schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}", "filter: id > 20").wantAnswer(t, "id;21", "of 40 read")
 	component("schema: {id: int64, name: string}, table: {key: name}", "filter: id < 24").wantAnswer(t, "id", "of 40 read")
 	component("schema: {id: int64, gappy: int64}", "filter: id > 99 and gappy > 0").want(t, 1, "gappy", "null")
 }

@@ -55,7 +55,7 @@ func saleAt(clock string, amount int) string {
 
 const hourlySales = `pipeline: sales
 sources:
-  sales: {file: "DIR/*.log", format: json, schema: {amount: int64, at: timestamp}, event_time: at}
+  sales: {file: "DIR/*.log", format: json, schema: {amount: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   hourly: {from: sales, aggregate: {window: {tumbling: 1h}, compute: {n: COMPUTE}}}
   result: {from: hourly, map: {n: n}}

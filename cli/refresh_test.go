@@ -19,7 +19,7 @@ func newEditedJob(t *testing.T, sales ...string) editedJob {
 	j := editedJob{changingJob{t, t.TempDir(), `pipeline: shop
 options: {state_partitions: 4}
 sources:
-  sales: {file: DIR/sales.csv, format: {csv: {header: false}}, schema: {shop: string, amount: int64, at: timestamp}, event_time: at}
+  sales: {file: DIR/sales.csv, format: {csv: {header: false}}, schema: {shop: string, amount: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 COMPUTE`}}
 	j.write("sales.csv", sales...)
 	return j

@@ -37,7 +37,7 @@ func TestRewindNamesThePathThatItTried(t *testing.T) {
 	for window, reopens := range map[string]bool{"": false, "window: {tumbling: 1h}, ": true} {
 		data, elsewhere := t.TempDir(), t.TempDir()
 		path := file(t, "p.yaml", `pipeline: once
-sources: {in: {file: in.csv, format: csv, schema: {at: timestamp}, event_time: at}}
+sources: {in: {file: in.csv, format: csv, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators: {total: {from: in, aggregate: {`+window+`compute: {n: count()}}}}
 sinks: {out: {from: total, topic: out}}`)
 		t.Chdir(filepath.Dir(file(t, "in.csv", "at\n2020-01-01T00:00:00Z\n")))

@@ -23,7 +23,7 @@ import (
 
 const meteredPipeline = `pipeline: metered
 sources:
-  in: {topic: in, schema: {at: timestamp(s)}, event_time: at}
+  in: {topic: in, schema: {at: timestamp(s)}, event_time: {field: at, out_of_order: 0s}}
 operators:
   counts: {from: in, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}
 sinks:

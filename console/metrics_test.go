@@ -13,7 +13,7 @@ sources:
   orders:
     topic: orders
     schema: {city: string|null, price: decimal(2)|null, text: string, at: timestamp}
-    event_time: at
+    event_time: {field: at, out_of_order: 0s}
 operators:
   named: {from: orders, map: {__city: 'city ?? "none"', price: price, dear: price > 5, f: float(text), text: text}}
   last: {from: named, table: __city}

@@ -13,7 +13,7 @@ import (
 const charted = `pipeline: shop
 zone: America/Lima
 sources:
-  orders: {topic: orders, schema: {city: string, at: timestamp, user: {tags: [string]}}, event_time: at}
+  orders: {topic: orders, schema: {city: string, at: timestamp, user: {tags: [string]}}, event_time: {field: at, out_of_order: 0s}}
 operators:
   known: {from: orders, filter: 'city != "${SECRET}"'}
   hourly: {from: known, aggregate: {by: city, window: {tumbling: 1h}, compute: {n: count()}, emit: on_change}}

@@ -175,7 +175,7 @@ func TestWhatIsHeld(t *testing.T) {
 		{"x: {from: {left: s, right: s}, join: {on: a, within: {after: 1h}, prefix: r_}}\n  y: {from: x, map: {b: b, c: r_c}}", "a, b, c, at",
 			"left rows until the watermark is 1h past them, right rows until it is past them; of s only a, b; of s only a, c"},
 	} {
-		g, err := dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {topic: t, schema: {a: int64, b: int64, c: int64, d: int64, at: timestamp}, event_time: at}\noperators:\n  "+
+		g, err := dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {topic: t, schema: {a: int64, b: int64, c: int64, d: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}\noperators:\n  "+
 			c.operators+"\nsinks:\n  out: {from: y, topic: out}\n"), catalog)
 		if err != nil {
 			t.Errorf("%s: %v", c.operators, err)
@@ -200,7 +200,7 @@ func TestWhatIsHeld(t *testing.T) {
 
 // In an unbounded pipeline, a join with a file depends on when the file is reloaded.
 func TestClassOfJoinsWithTables(t *testing.T) {
-	const schema = "schema: {id: int64, at: timestamp}, event_time: at"
+	const schema = "schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}"
 	for _, c := range []struct {
 		stream, table string
 		want          operators.Class
@@ -284,7 +284,7 @@ func TestEventTimeExpression(t *testing.T) {
 func TestNullAsAWord(t *testing.T) {
 	g, err := dsl.Parse("t.yaml", []byte(`pipeline: p
 sources:
-  s: {topic: in, schema: {at: timestamp}, event_time: at}
+  s: {topic: in, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   a: {from: s, aggregate: {window: {tumbling: 1m}, fill: {with: null, for: 1h}, compute: {n: count()}}}
 sinks:

@@ -9,7 +9,7 @@ import (
 
 const earlyPipeline = `pipeline: p
 sources:
-  sales: {topic: sales, schema: {shop: string, v: int64, at: timestamp}, event_time: at}
+  sales: {topic: sales, schema: {shop: string, v: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   shops: {topic: shops, schema: {shop: string, town: string}, table: shop}
 sinks:
   out: {from: x, topic: out}

@@ -12,7 +12,7 @@ func TestWhichTablesAreDated(t *testing.T) {
 	const pipeline = `
 pipeline: p
 sources:
-  sales: {topic: sales, schema: {id: int64, at: timestamp}, event_time: at}
+  sales: {topic: sales, schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   rates: {schema: {id: int64, at: timestamp}, %s}
 operators:
   priced: {from: {left: sales, right: rates}, join: {on: id, prefix: r_}}

@@ -11,7 +11,7 @@ import (
 
 const chartedSource = `pipeline: p
 sources:
-  s: {topic: in, schema: {city: string, v: int64, paid: timestamp, at: timestamp}, event_time: at}
+  s: {topic: in, schema: {city: string, v: int64, paid: timestamp, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 `
 
 func TestResults(t *testing.T) {

@@ -104,8 +104,9 @@ var eventTimeFields = []spec.Field{
 	{Name: "expr", Type: spec.Expr, Example: "at", Doc: "An expression over the source's columns whose value is a timestamp."},
 	{Name: "arrival", Type: spec.Boolean, Default: "false",
 		Doc: "Takes the time at which the pipeline reads a row: [processing time](../guide/pipelines.md#time-of-arrival). No row is late, so the settings below do not apply."},
-	{Name: "out_of_order", Type: spec.Duration, Default: "0s", Example: "5s",
-		Doc: "How far the watermark trails the highest event time seen. A row that lags further may be late."},
+	{Name: "out_of_order", Type: spec.Duration, Example: "5s",
+		Doc: "How far a row can lag behind the newest row of the source. It makes results [final](../guide/pipelines.md#final-results), and a row that lags further may be late. " +
+			"Without it, windows [correct themselves](../guide/pipelines.md#corrected-results)."},
 	{Name: "idle", Type: spec.Duration, Default: "30s", Min: "1s", Values: []string{never},
 		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the other partitions. `never` disables this."},
 	{Name: "on_silence", Type: spec.Enum, Values: []string{"advance", "wait"}, Default: "advance",

@@ -9,7 +9,7 @@ import (
 
 const datedPipeline = `pipeline: p
 sources:
-  sales: {topic: sales, schema: {born: timestamp, shop: string, v: int64, at: timestamp}, event_time: at}
+  sales: {topic: sales, schema: {born: timestamp, shop: string, v: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   shops: {topic: shops, schema: {opened: timestamp, shop: string, town: string}, table: {key: shop}}
 operators:
   sums: {from: sales, aggregate: {by: shop, window: {tumbling: 1h}, compute: {v: sum(v)}}}

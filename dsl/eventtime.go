@@ -32,7 +32,7 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 		et.Pos, et.Field = field.Pos, field.Text
 	default:
 		r.errorf(pos, "missing-key", "event_time needs field, expr or arrival").Hint =
-			"name the timestamp column: event_time: {field: at, out_of_order: 5s}; " + hints.Arrival
+			"name the timestamp column: event_time: at; " + hints.Arrival
 		return nil
 	}
 	if v := c.Get("on_silence"); v.Set && !et.Waits && et.Idle == 0 {
@@ -40,6 +40,8 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 	}
 	et.Stated = c.Get("out_of_order").Set
 	et.IdleStated = c.Get("idle").Set
+	et.Closes = et.Stated || et.IdleStated || c.Get("on_silence").Set
+	et.hasOptions = et.Closes || c.Get("max_ahead").Set
 	return et
 }
 
@@ -50,7 +52,7 @@ func (r *reader) arrivalTime(c spec.Config, pos spec.Pos) *EventTime {
 			r.errorf(v.Pos, "event-time", "%s does not apply to the time of arrival, which the clock gives", f.Name).Hint = "remove it, or remove arrival"
 		}
 	}
-	return &EventTime{Pos: pos, Arrival: true, Column: c.Get("field").Text}
+	return &EventTime{Pos: pos, Arrival: true, Closes: true, Column: c.Get("field").Text}
 }
 
 // markArrivalTimes sets Node.StampedBy, and the class Arrival on operators whose results depend on when rows were read.

@@ -103,6 +103,7 @@ type nodeDescription struct {
 	Global      bool                `json:"global,omitempty"` // one key for all rows
 	Parallelism string              `json:"parallelism,omitempty"`
 	State       string              `json:"state,omitempty"`
+	Results     string              `json:"results,omitempty"` // whether they are final or corrected
 	Keeps       string              `json:"keeps,omitempty"`
 	Clock       string              `json:"clock,omitempty"` // which time now() is
 	Class       string              `json:"class,omitempty"`
@@ -219,6 +220,7 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 			d.State = g.show(n.Op.StateLayout) + ", " + d.State
 		}
 	}
+	d.Results = describeResults(n)
 	d.Keeps = g.show(n.Op.Keeps + keptColumns(n))
 	if n.Op.ReadsClock && n.Table == nil {
 		d.Clock = "rows come as they arrive; timers and expire follow the worker's clock at each commit, which waits for unread input"
@@ -231,6 +233,19 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 	for _, note := range n.Op.Notes {
 		d.Expressions = append(d.Expressions, expressionMode{g.show(note.Text), note.Mode})
 	}
+}
+
+// describeResults says of an operator with windows whether its results are final, and what that means for its state.
+func describeResults(n *Node) string {
+	switch {
+	case n.Op.Corrected != nil:
+		return "corrected: a table that a row of any age updates; the state grows with each key and window, and old windows move to disk"
+	case !isWindowed(n):
+		return ""
+	case n.Table != nil:
+		return "final once the watermark closes their window, and a table that changes until then; the state holds only open windows"
+	}
+	return "final: a stream that gets each window when the watermark closes it; the state holds only open windows"
 }
 
 // keptColumns describes the columns that an operator stores, if some are pruned.
@@ -322,7 +337,8 @@ func (et *EventTime) describe() string {
 	if et.Arrival {
 		return "when a row is read" + column
 	}
-	parts := []string{cmp.Or(et.Field, et.Expr.Show()) + column, "out of order by " + spec.DurationText(et.OutOfOrder)}
+	name := cmp.Or(et.Field, et.Expr.Show()) + column
+	parts := []string{name, "out of order by " + spec.DurationText(et.OutOfOrder)}
 	if et.Idle == 0 {
 		parts = append(parts, "never idle")
 	} else {
@@ -330,6 +346,9 @@ func (et *EventTime) describe() string {
 	}
 	if et.Waits {
 		parts = append(parts, "waits in silence")
+	}
+	if !et.Closes {
+		parts = []string{name, "in any order"}
 	}
 	if et.MaxAhead > 0 {
 		parts = append(parts, "at most "+spec.DurationText(et.MaxAhead)+" ahead")

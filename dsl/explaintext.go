@@ -92,6 +92,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 		line("key", "none: all rows go to one task")
 	}
 	line("tasks", n.Parallelism)
+	line("results", n.Results)
 	line("state", n.State)
 	line("keeps", n.Keeps)
 	line("clock", n.Clock)

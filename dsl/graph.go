@@ -128,6 +128,7 @@ type Node struct {
 	Op     *operators.Plan
 	Sink   *connectors.SinkPlan
 
+	singleWrite *spec.Error        // of a sink that needs its table written once: the error for any other run
 	tableKey    []string           // of a table source
 	results     results            // like Dating
 	finality    finality           // likewise
@@ -187,6 +188,10 @@ type EventTime struct {
 	// MaxAhead is how far event time may lie after the record's own log timestamp, or jump ahead of the rows around it,
 	// before the row is an error; 0 means no limit.
 	MaxAhead time.Duration
+
+	// Closes is set if the file asks for final results, with OutOfOrder, Idle, Waits or Arrival.
+	Closes     bool
+	hasOptions bool // the file states more than Field
 
 	// Stated and IdleStated record whether the file sets OutOfOrder and Idle.
 	Stated, IdleStated bool

@@ -15,7 +15,7 @@ import (
 func parseOperator(operator string) (*dsl.Graph, error) {
 	return dsl.Parse("t.yaml", []byte(`pipeline: p
 sources:
-  clicks: {topic: clicks, schema: {n: int64, text: string, at: timestamp}, event_time: at}
+  clicks: {topic: clicks, schema: {n: int64, text: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   orders: {topic: orders, schema: {id: int64, at: timestamp}, table: id}
 operators:
   it: {`+operator+`}

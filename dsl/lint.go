@@ -24,7 +24,6 @@ func Lint(g *Graph) spec.Errors {
 	}
 	for _, n := range g.Nodes {
 		l.unused(n)
-		l.eventTime(n)
 		l.literalStar(n)
 		l.editedRecord(n)
 		l.late(n)
@@ -33,7 +32,6 @@ func Lint(g *Graph) spec.Errors {
 		l.tableDeletes(n)
 		l.sink(n)
 		l.topicLoop(n)
-		l.provisional(n)
 		l.ownTable(n)
 		l.keptWindows(n)
 		l.cost(n)
@@ -109,18 +107,6 @@ func (l *linter) unused(n *Node) {
 		}
 	}
 	l.warn(n.Pos, "unused", "nothing reads %s", n.shown()).Hint = "add a sink for it, or remove it"
-}
-
-// eventTime warns about a source that does not say how unsorted its rows are.
-func (l *linter) eventTime(n *Node) {
-	et := n.EventTime
-	if et == nil || et.Arrival {
-		return
-	}
-	if !et.Stated {
-		l.warn(et.Pos, "out-of-order", "%s does not set out_of_order, so any row older than the one before may be late", n.Name).Hint =
-			"set event_time.out_of_order, to 0s if the rows are sorted"
-	}
 }
 
 // late warns about implicit handling of late rows.
@@ -220,35 +206,6 @@ func (l *linter) topicLoop(n *Node) {
 				"give the sink a name with which no topic of a source begins"
 		}
 	}
-}
-
-// provisional warns about a remote system that is sent the windows which are open at the end of bounded
-// input, and has no key by which to replace them.
-func (l *linter) provisional(n *Node) {
-	if n.Kind != Sink || n.Sink.Outbox == nil || n.Table != nil || len(n.Key) > 0 || !l.g.Bounded() {
-		return
-	}
-	if window := windowBefore(n, map[*Node]bool{}); window != nil {
-		l.warn(n.Pos, "provisional", "if the input grows after a run, %s keeps the outdated rows that %s emitted at its end", n.Name, window.written()).Hint =
-			"if the target can replace rows, give the sink a key or send it a table"
-	}
-}
-
-// windowBefore returns an operator upstream of n that emits its results by watermark, or nil.
-func windowBefore(n *Node, seen map[*Node]bool) *Node {
-	for _, e := range slices.Concat(n.Inputs...) {
-		if isErrors(e) || e.From.Kind != Operator || e.From.IsLate(e.Port) || seen[e.From] {
-			continue
-		}
-		seen[e.From] = true
-		if e.From.Op.Timing != nil && !e.From.Op.Lookup && len(e.From.Op.Changes) == 0 {
-			return e.From
-		}
-		if window := windowBefore(e.From, seen); window != nil {
-			return window
-		}
-	}
-	return nil
 }
 
 // weakest warns about the operator that determines the pipeline's class. Tables are convergent

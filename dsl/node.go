@@ -35,6 +35,7 @@ type draft struct {
 	classes translate.Classes
 	before  []*draft // of an sql operator: its other parts, until insertParts
 
+	correction    correction
 	statesHistory bool // its `table` has `history`, true or false
 }
 

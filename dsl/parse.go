@@ -155,6 +155,7 @@ func (r *reader) document(t *tree) {
 			r.plan(d)
 		}
 	}
+	r.checkSingleWrites()
 	r.insertParts()
 	r.continuePart(r.catalog.part)
 	r.readChanges()

@@ -20,13 +20,15 @@ func (r *reader) plan(d *draft) {
 		d.broken = true
 		return
 	}
-	before := r.count
+	before, shown := r.count, len(r.errs)
 	if d.query != nil {
 		r.lower(d)
 	} else if r.connectParts(d) {
 		r.planVerb(d)
 	}
-	d.broken = r.count != before
+	if d.broken = r.count != before; d.broken {
+		r.suggestBound(d, r.errs[shown:])
+	}
 }
 
 func (r *reader) planVerb(d *draft) {
@@ -118,6 +120,8 @@ func (r *reader) planOperator(d *draft) {
 			undecided = undecided || !m.decided
 		}
 	}
+	unordered := r.unorderedSources(slices.Concat(d.Inputs...))
+	in.AnyOrder = unordered != nil
 	p, err := s.Plan(in)
 	if err == nil && (p == nil || p.Output == nil || p.New == nil) {
 		err = fmt.Errorf("the operator %s returned no plan", d.Verb)
@@ -152,6 +156,7 @@ func (r *reader) planOperator(d *draft) {
 		return
 	}
 	d.Table = outputTable(p, in.Tables)
+	d.correction = r.correctionOf(d, unordered)
 	d.HasEventTime = p.KeepsEventTime && (timed || p.EmitsChanges) && !untimed
 	d.DecidesLate = p.Timing != nil && undecided
 	d.decided = p.Timing != nil || !undecided
@@ -162,6 +167,8 @@ func (r *reader) planOperator(d *draft) {
 	case p.Timing != nil && d.late:
 		r.errorf(d.fromPos, "late-again", "late rows cannot be windowed: their windows are closed").Hint =
 			"raise lateness, or write them to a topic and window that in a separate pipeline"
+	default:
+		r.checkBound(d, unordered)
 	}
 }
 

@@ -25,7 +25,8 @@ type Results struct {
 	Time string `json:"time,omitempty"`
 	// Guessed is set if no column is known to show the event time or the window. Time is then a likely one, or "".
 	Guessed bool `json:"time_guessed,omitzero"`
-	// Windows is "closed" for the results of closed windows, and "open" if those of open ones are among them.
+	// Windows is "closed" for the results of closed windows, and "open" if those of open ones are among them. It is
+	// "" for corrected windows, which are a table like any other.
 	Windows string `json:"windows,omitempty"`
 	// Step is the period from one window to the next, if that is fixed.
 	Step string `json:"step,omitempty"`
@@ -116,6 +117,10 @@ func arrivingResults(input []Edge) (d Dating, r results) {
 func operatorResults(n *Node) (best Dating, r results) {
 	if isWindowed(n) {
 		d := windowDating(n)
+		if n.Op.Corrected != nil { // no watermark orders its rows, or makes them final
+			d.Windows, d.Holder = nil, nil
+			d.anyOrder, d.moved = true, true
+		}
 		r.Results = windowResults(n)
 		if r.Step != "" {
 			r.Key = append(slices.Clone(n.Op.Key[0]), d.column())
@@ -146,7 +151,7 @@ func operatorResults(n *Node) (best Dating, r results) {
 
 // isWindowed reports whether an operator emits a row for each window. A trailing window passes its rows on.
 func isWindowed(n *Node) bool {
-	return n.Verb == "aggregate" && n.Op.Timing != nil && n.Op.Through == nil
+	return n.Verb == "aggregate" && n.WindowTiming() != nil && n.Op.Through == nil
 }
 
 // rankInput returns how well an input describes the rows of a join; d and r are as they come out of it.
@@ -212,8 +217,10 @@ func windowOf(n *Node) map[string]spec.Value {
 
 func windowResults(n *Node) Results {
 	window := windowOf(n)
-	r, step := Results{Windows: "closed", Grid: n.Op.Timing.Grid}, window["tumbling"]
-	if n.Table != nil && n.Schema.Index(finalColumn) >= 0 {
+	r, step := Results{Windows: "closed", Grid: n.WindowTiming().Grid}, window["tumbling"]
+	if n.Op.Corrected != nil {
+		r.Windows = ""
+	} else if n.Table != nil && n.Schema.Index(finalColumn) >= 0 {
 		r.Windows, r.Final = "open", finalColumn
 	}
 	if w := window["hopping"]; w.Set && w.Sub != nil {

@@ -18,7 +18,7 @@ func (r *reader) exactTimeOf(n *Node) (t exactTime) {
 		return exactTime{column: sourceDating(n).event}
 	}
 	if isWindowed(n) {
-		return exactTime{grid: n.Op.Timing.Grid}
+		return exactTime{grid: n.WindowTiming().Grid}
 	}
 	input := timeInput(n)
 	if input < 0 {

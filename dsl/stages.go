@@ -36,7 +36,9 @@ func stagesBefore(p *operators.Plan) iter.Seq2[int, *operators.Plan] {
 
 // checkStages returns an error if a plan has a stage that it cannot have.
 func checkStages(verb *operators.Spec, p *operators.Plan) error {
-	isStage := func(s *operators.Plan) bool { return s.Key == nil && s.Output != nil && s.New != nil && s.InPlace }
+	isStage := func(s *operators.Plan) bool {
+		return s.Key == nil && s.Output != nil && s.New != nil && (s.InPlace || s == p.Before && p.Corrected != nil)
+	}
 	for _, s := range []*operators.Plan{p.Before, p.After} {
 		if s != nil && (len(p.Key) != 1 || len(p.Changes) > 0 || !isStage(s)) {
 			return fmt.Errorf("the operator %s has Plan.Before or Plan.After, which needs one keyed input, and must be stateless and InPlace", verb.Name)

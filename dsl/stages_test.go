@@ -6,7 +6,7 @@ import "testing"
 func TestAComputedKeyMergesComputedResults(t *testing.T) {
 	_, err := Parse("p.yaml", []byte(`pipeline: p
 sources:
-  s: {topic: in, schema: {at: timestamp}, event_time: {field: at}}
+  s: {topic: in, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   twice: {from: s, aggregate: {window: {tumbling: 1m}, compute: {n: 2 * count()}}}
   once: {from: s, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}

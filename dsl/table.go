@@ -135,8 +135,12 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 		r.errorf(d.verbPos, "table-input", "%s takes only streams, but %s is a table, whose rows are retracted when they change", d.Verb, from).Hint =
 			"move it upstream of the table"
 	case p.Timing != nil && !slices.ContainsFunc(tables, isStream):
+		time := "at"
+		if from.Schema().Index(windowStart) >= 0 {
+			time = windowStart
+		}
 		r.errorf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
-			`group by a time in its rows, for instance aggregate: {by: {day: 'truncate(at, "1d")'}, compute: {n: count()}}`
+			"group by a time in its rows, for instance aggregate: {by: {day: 'truncate(" + time + `, "1d")'}, compute: {n: count()}}`
 	default:
 		return true
 	}
@@ -197,6 +201,10 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 		}
 	}
 	if s.Tables {
+		return m.schema, true
+	}
+	if c := r.correctionOn(d.Inputs[0]); !c.allowsChanges(d.Node) {
+		d.singleWrite = c.refusal(d)
 		return m.schema, true
 	}
 	if m.schema.Index(connectors.ChangeColumn) >= 0 {

@@ -67,7 +67,7 @@ func TestArrivalColumnInAChain(t *testing.T) {
 	}
 	reader := r.parse(`
 pipeline: reader
-sources: {rows: {topic: {name: p_out, end: latest}, schema: {seen: timestamp}, event_time: seen}}
+sources: {rows: {topic: {name: p_out, end: latest}, schema: {seen: timestamp}, event_time: {field: seen, out_of_order: 0s}}}
 operators: {counted: {from: rows, aggregate: {window: {tumbling: 1us}, compute: {n: count()}}}}
 sinks: {out: {from: counted, topic: counted}}`)
 	stats := r.startUntil(t.Context(), reader, nil, func() bool { return false })

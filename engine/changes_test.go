@@ -47,7 +47,7 @@ func TestVerbsOnTableChanges(t *testing.T) {
 		}
 		j := newMemJob(t, fmt.Sprintf(`
 sources:
-  clicks: {clicks: {}, event_time: at}
+  clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
   users: {users: {}, event_time: at, table: {key: key, history: true}}
 operators:
   %s
@@ -76,7 +76,7 @@ func TestTableHistoryGrows(t *testing.T) { inCluster(t, testTableHistoryGrows) }
 func testTableHistoryGrows(t *testing.T, cluster client.Cluster) {
 	const yaml = `
 sources:
-  clicks: {clicks: {}, event_time: at}
+  clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
   users: {users: {}, event_time: at, table: {key: key, history: true}}
 operators:
   joined: {from: {left: clicks, right: users}, join: {on: key, prefix: user_}}

@@ -37,7 +37,7 @@ func TestBinaryKeysLieWhereJavaPutsThem(t *testing.T) {
 		},
 	} {
 		t.Run(format, func(t *testing.T) {
-			inLetterSite(t, "topic: in, schema: {n: int64}, record: {at: time}, event_time: at", `operators: {m: {from: s, drop: [at]}}
+			inLetterSite(t, "topic: in, schema: {n: int64}, record: {at: time}, event_time: {field: at, out_of_order: 0s}", `operators: {m: {from: s, drop: [at]}}
 sinks: {o: {from: m, topic: {name: many, timestamp: event_time, key_format: `+format+`}, key: n}}`, func(t *testing.T, s *letterSite) {
 				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "many", Partitions: 97}))
 				var want []client.Message

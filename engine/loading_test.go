@@ -98,8 +98,8 @@ func lookedUp(from, to, n int) (rows []string) {
 
 const countedUsers = `
 sources:
-  clicks: {clicks: {}, event_time: at}
-  users: {users: {}, event_time: at}
+  clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
+  users: {users: {}, event_time: {field: at, out_of_order: 0s}}
 operators:
   once: {from: users, %s}
   counts: {from: once, aggregate: {by: [key], compute: {n: count()}}}
@@ -173,7 +173,7 @@ func TestLookupLeavesLatenessToTheWindow(t *testing.T) {
 	rows := []memRow{{"a", 1, 10 * minute}, {"a", 2, 70 * minute}, {"a", 4, 20 * minute}, {"a", 8, 100 * minute}, {"a", 16, 30 * minute}}
 	j := newMemJob(t, `
 sources:
-  clicks: {clicks: {}, event_time: at}
+  clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
 operators:
   counts: {from: clicks, aggregate: {by: [key], compute: {n: count()}}}
   joined: {from: {left: clicks, right: counts}, join: {on: key}}
@@ -202,7 +202,7 @@ func TestEqualTimesKeepTheirOrder(t *testing.T) {
 	} {
 		j := newMemJob(t, `
 sources:
-  clicks: {clicks: {}, event_time: at}
+  clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
   users: {users: {}, table: key}
 operators:
   counts: {from: clicks, aggregate: {by: [key], compute: {clicks: count()}}}

@@ -80,7 +80,7 @@ func TestMarksOfARewindPrecedeItsResults(t *testing.T) {
 // A loss ends with time only where no state carries it on.
 func TestLossesThatEndWithTime(t *testing.T) {
 	g, err := dsl.Parse("p.yaml", []byte(`pipeline: p
-sources: {in: {topic: in, schema: {k: string, at: timestamp}, event_time: at}}
+sources: {in: {topic: in, schema: {k: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators:
   hourly: {from: in, aggregate: {by: k, window: {tumbling: 1h}, compute: {n: count()}}}
   totals: {from: in, aggregate: {by: k, compute: {all: count()}}}

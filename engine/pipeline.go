@@ -114,6 +114,9 @@ func Open(o Options) (*Pipeline, error) {
 	given := o.Graph
 	o.complete(context.Background())
 	p := o.newPipeline()
+	if err := o.Graph.CheckResumable(); err != nil && !p.shard.Plan.Temporary {
+		return nil, err
+	}
 	if len(given.Nodes) == len(o.Graph.Nodes) { // the caller knows only its own nodes
 		p.shard.Progress.ShowAs(given)
 	}
@@ -130,6 +133,9 @@ func Open(o Options) (*Pipeline, error) {
 // It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 // It fails as Run would if input or positions are gone.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
+	if err := o.Graph.CheckResumable(); err != nil {
+		return nil, err
+	}
 	o.complete(ctx)
 	s := o.newPipeline().shard
 	s.Log.WarnOfSinkTopics(ctx)

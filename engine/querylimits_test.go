@@ -21,7 +21,7 @@ import (
 const namesFile = `pipeline: p
 options: {state_partitions: 4, epoch_max: 10ms}
 sources:
-  clicks: {topic: in, schema: {ad: int64, user: string, at: timestamp, page: string}, event_time: {field: at}}
+  clicks: {topic: in, schema: {ad: int64, user: string, at: timestamp, page: string}, event_time: {field: at, out_of_order: 0s}}
   ads: {topic: ads, schema: {ad: int64, title: string}, table: {key: ad}}
   users: {topic: users, schema: {user: string, age: int64}, table: {key: user}}
   sites: {topic: sites, schema: {page: string, site: string}, table: {key: page}}
@@ -147,7 +147,7 @@ func TestKeysOfEveryType(t *testing.T) {
 // Only a join stores this table. With history, and no row in the stream, all its changes are pending there.
 func TestTableThatOnlyAJoinStores(t *testing.T) {
 	t.Parallel()
-	for _, stream := range []string{"", ", event_time: {field: at}"} {
+	for _, stream := range []string{"", ", event_time: {field: at, out_of_order: 0s}"} {
 		for _, memory := range []int64{0, 64 << 20} {
 			t.Run(fmt.Sprint(stream, memory), func(t *testing.T) {
 				s := newSite(t)

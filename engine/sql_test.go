@@ -15,7 +15,7 @@ import (
 func sqlFile(query string) string {
 	return fmt.Sprintf(`pipeline: p
 options: {state_partitions: 4, epoch_max: 10ms}
-sources: {s: {topic: in, schema: {city: string, total: int64, at: timestamp}, event_time: {field: at}}}
+sources: {s: {topic: in, schema: {city: string, total: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators:
   named: {from: s, map: {city: city, code: 'upper(city)'}}
   cities: {from: named, table: city}

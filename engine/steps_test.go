@@ -329,7 +329,7 @@ func TestFailedReadIsNoRowError(t *testing.T) {
 // wideWindowFile counts each value of topic in in windows of six hours. Values are also the rows' times, in seconds.
 const wideWindowFile = `pipeline: p
 options: {state_partitions: 2, epoch_max: 10ms, uncommitted_max_bytes: 64KiB}
-sources: {s: {topic: in, schema: {v: timestamp(s)}, event_time: v}}
+sources: {s: {topic: in, schema: {v: timestamp(s)}, event_time: {field: v, out_of_order: 0s}}}
 operators: {t: {from: s, aggregate: {by: [v], window: {tumbling: 6h}, compute: {n: count()}}}}
 sinks: {o: {from: t, topic: out}}
 `

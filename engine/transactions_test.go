@@ -143,7 +143,7 @@ pipeline: truncated
 options: {state_memory: 1MiB}
 sources:
   db: {db: {}, table: {key: key, history: true}}
-  mem: {mem: {}, event_time: {field: at}}
+  mem: {mem: {}, event_time: {field: at, out_of_order: 0s}}
 operators:
   joined: {from: {left: mem, right: db}, join: {on: key, keep: left, prefix: db_}}
   short: {from: joined, map: {at: value, found: db_value}}

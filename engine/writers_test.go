@@ -69,7 +69,7 @@ sinks: {out: {from: o, topic: out}}
 // A bounded reader ends before it would poll. Its windows must become final all the same.
 func TestABoundedReaderAsksItsWriter(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		const source = "{schema: {v: timestamp(s)}, event_time: v, topic: {end: latest, name: %s}}"
+		const source = "{schema: {v: timestamp(s)}, event_time: {field: v, out_of_order: 0s}, topic: {end: latest, name: %s}}"
 		s.add(1_700_000_040, 1_700_000_400)
 		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "empty", Partitions: 1}, client.TopicSpec{Name: "copy", Partitions: 1}))
 		writer := "pipeline: writer\nsources: {a: " + source + ", b: " + source + "}\nsinks: {out: {from: [a, b], topic: copy}}"

@@ -73,6 +73,9 @@ type PlanInput struct {
 	// ReadOrder is set if a row is newer than the rows that were read before it, whatever their event times. That
 	// holds for the changes of a source with `table`, and for the time of arrival.
 	ReadOrder bool
+	// AnyOrder is set if nothing bounds how late a stream's rows can be. A plan with Timing is then refused, unless it has a
+	// Lateness.
+	AnyOrder bool
 }
 
 // Table describes an input or output whose rows are valid until they are replaced.
@@ -167,7 +170,7 @@ type Plan struct {
 	Key [][]string
 
 	// Before and After are stateless, InPlace stages around a keyed operator with one input. Before
-	// computes its keys: the rest of the plan reads Before.Output in place of the input. After reads
+	// computes its keys, and for Corrected windows it can repeat rows: the rest of the plan reads Before.Output in place of the input. After reads
 	// Output, and gives the rows of the main port; state does not depend on it. They run as the nodes
 	// NAME.keys and NAME.results, whose failed rows count as the operator's.
 	Before, After *Plan
@@ -177,6 +180,9 @@ type Plan struct {
 
 	// Timing is set by a keyed operator that uses event time.
 	Timing *Timing
+	// Corrected is set in place of Timing by an operator whose windows never close, so that its results are a table. It only
+	// describes those windows.
+	Corrected *Timing
 	// Combine is set by a keyed operator whose rows can be reduced before they travel to its tasks.
 	Combine *Combining
 

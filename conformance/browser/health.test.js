@@ -86,7 +86,7 @@ test("someone on call", async (t) => {
 
   await t.test("sees rows that were dropped as late, and the row that has caused it", async () => {
     const file = join(directory(), "views.yaml");
-    const source = "{topic: views, schema: {at: timestamp}, event_time: at}";
+    const source = "{topic: views, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}";
     const counts = "{from: views, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}";
     const sinks = "{out: {from: counts, topic: counts}}";
     writeFileSync(

@@ -17,7 +17,7 @@ const aged = `
 pipeline: aged
 options: {state_partitions: 2}
 sources:
-  orders: {topic: {name: aged-in, end: latest}, schema: {at: timestamp, amount: int64}, event_time: at}
+  orders: {topic: {name: aged-in, end: latest}, schema: {at: timestamp, amount: int64}, event_time: {field: at, out_of_order: 0s}}
 operators:
   daily: {from: orders, aggregate: {window: {tumbling: 1d}, emit: on_change, compute: {orders: count()}}}
   total: {from: orders, aggregate: {compute: {orders: count()}}}

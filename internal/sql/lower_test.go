@@ -30,9 +30,9 @@ const files = `
   teams: {file: testdata/teams.csv, format: csv, schema: {id: int64, name: string, budget: decimal(2)|null}%[1]s}`
 
 const topics = `
-  clicks: {topic: clicks, schema: {user: int64, price: int64, at: timestamp, sent: timestamp}, event_time: at}
-  views: {topic: views, schema: {user: int64, at: timestamp}, event_time: at}
-  events: {topic: events, schema: {meta: {kind: string, at: timestamp}}, event_time: meta.at}
+  clicks: {topic: clicks, schema: {user: int64, price: int64, at: timestamp, sent: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  views: {topic: views, schema: {user: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  events: {topic: events, schema: {meta: {kind: string, at: timestamp}}, event_time: {field: meta.at, out_of_order: 0s}}
   users: {topic: users, schema: {id: int64, city: string, born: timestamp}, table: id}`
 
 const indent = "      "
@@ -183,7 +183,7 @@ func TestComputedEventTime(t *testing.T) {
 	const file = `
 pipeline: p
 sources:
-  lines: {topic: lines, schema: {line: string}, event_time: {expr: timestamp(line)}}
+  lines: {topic: lines, schema: {line: string}, event_time: {expr: timestamp(line), out_of_order: 0s}}
 operators:
   timed: {from: lines, set: {at: %s}}
   q: {sql: "SELECT count(*) FROM tumble(timed, at, INTERVAL '1 hour') GROUP BY window_start"}

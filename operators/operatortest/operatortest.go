@@ -66,6 +66,8 @@ type Case struct {
 	Changes bool
 	// NoEventTime: the source declares none.
 	NoEventTime bool
+	// AnyOrder is operators.PlanInput.AnyOrder.
+	AnyOrder bool
 	// OutOfOrder is subtracted from a split's highest event time to make its watermark,
 	// in microseconds.
 	OutOfOrder int64
@@ -131,7 +133,7 @@ func (c Case) TryPlan() (*operators.Plan, error) {
 		return nil, err
 	}
 	schemas := c.schemas()
-	in := operators.PlanInput{Name: "under_test", Inputs: schemas, Config: config}
+	in := operators.PlanInput{Name: "under_test", Inputs: schemas, Config: config, AnyOrder: c.AnyOrder}
 	for i := range schemas {
 		table := c.Table
 		if c.Tables != nil {

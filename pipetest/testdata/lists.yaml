@@ -1,7 +1,7 @@
 # Tables hold lists, but totals, early results and top without a window used to refuse them.
 pipeline: lists
 sources:
-  clicks: {topic: clicks, schema: {user: string, n: int64, tags: [string], at: timestamp}, event_time: at}
+  clicks: {topic: clicks, schema: {user: string, n: int64, tags: [string], at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   total: {from: clicks, aggregate: {by: user, compute: {all: collect(n)}}}
   visit: {from: clicks, aggregate: {by: user, window: {session: 1m}, emit: on_change, compute: {all: collect(n)}}}

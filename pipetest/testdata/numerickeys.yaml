@@ -5,7 +5,7 @@ sources:
   fine: {topic: fine, schema: {x: decimal(4), f: string}, table: {key: x}}
   floats: {topic: floats, schema: {x: float64, d: string}, table: {key: x}}
   sizes: {topic: sizes, schema: {x: int64, name: string}, table: {key: x}}
-  sales: {topic: sales, schema: {x: decimal(2), at: timestamp(s)}, event_time: at}
+  sales: {topic: sales, schema: {x: decimal(2), at: timestamp(s)}, event_time: {field: at, out_of_order: 0s}}
 operators:
   scales: {from: {left: cents, right: fine}, join: {on: x, keep: left}}
   printed: {from: {left: fine, right: floats}, join: {on: x, keep: right}}

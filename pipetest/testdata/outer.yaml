@@ -3,8 +3,8 @@
 pipeline: outer
 options: {state_memory: 16MiB}
 sources:
-  orders: {topic: orders, schema: {id: int64, at: timestamp}, event_time: at}
-  returns: {topic: returns, schema: {id: int64, at: timestamp}, event_time: at}
+  orders: {topic: orders, schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  returns: {topic: returns, schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   returned:
     from: {left: orders, right: returns}

@@ -1,7 +1,7 @@
 pipeline: timecolumn
 sources:
   hits: {topic: hits, schema: {page: string, n: int64}, record: {k: key}, event_time: {arrival: true, field: seen}}
-  lines: {topic: lines, schema: {text: string}, event_time: {expr: timestamp(text), field: at}}
+  lines: {topic: lines, schema: {text: string}, event_time: {expr: timestamp(text), field: at, out_of_order: 0s}}
 operators:
   seconds: {sql: "SELECT window_start, count(*) AS n FROM tumble(hits, seen, INTERVAL '1 second') GROUP BY window_start"}
   steps: {sql: "SELECT n, seen - lag(seen) OVER (PARTITION BY page ORDER BY seen) > INTERVAL '1 second' AS paused FROM hits"}

@@ -1,6 +1,6 @@
 pipeline: tried
 sources:
-  rows: {topic: rows, format: json, schema: {k: string, v: int64, at: timestamp(s)}, event_time: {field: at}}
+  rows: {topic: rows, format: json, schema: {k: string, v: int64, at: timestamp(s)}, event_time: {field: at, out_of_order: 0s}}
 operators:
   totals: {from: rows, aggregate: {by: [k], compute: {n: count(), parts: try(sum(10 / v)), total: try(sum(v)), big: try(count() where 10 / v > 1)}}}
   minutes: {from: rows, aggregate: {by: [k], window: {tumbling: 1m}, compute: {n: count(), parts: 'try(sum(10 / v)) ?? -1', total: try(sum(v))}}}

@@ -3,7 +3,7 @@ pipeline: values
 sources:
   sales:
     topic: sales
-    event_time: at
+    event_time: {field: at, out_of_order: 0s}
     schema:
       at: timestamp
       shop: string

@@ -1,8 +1,8 @@
 # Streams that differ in the order of their columns and in |null are merged, and a computed list is unnested.
 pipeline: words
 sources:
-  web: {topic: web, schema: {line: string, user: {name: string|null}, at: timestamp}, event_time: at}
-  app: {topic: app, schema: {at: timestamp, user: {name: string}, line: string|null}, event_time: at}
+  web: {topic: web, schema: {line: string, user: {name: string|null}, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  app: {topic: app, schema: {at: timestamp, user: {name: string}, line: string|null}, event_time: {field: at, out_of_order: 0s}}
 operators:
   lists: {from: [web, app], set: {word: 'filter(split(lower(line), " "), # != "")'}}
   words: {from: lists, unnest: word}

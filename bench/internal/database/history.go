@@ -21,7 +21,7 @@ import (
 // historyYAML takes the name of a table, and the options of its aggregate. The table seen shows how far the pipeline is.
 const historyYAML = `pipeline: millrace_bench
 sources:
-  changes: {topic: changes, schema: {customer: int64, at: timestamp(s), price: int64}, event_time: at}
+  changes: {topic: changes, schema: {customer: int64, at: timestamp(s), price: int64}, event_time: {field: at, out_of_order: 0s}}
 operators:
   %[1]s: {from: changes, aggregate: {by: customer, %[2]s compute: {orders: count(), revenue: sum(price)}}}
   seen: {from: changes, aggregate: {compute: {orders: count()}}}

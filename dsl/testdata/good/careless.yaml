@@ -4,7 +4,7 @@ sources:
   clicks:
     topic: ad-clicks
     schema: {ad: string, at: timestamp(ms)}
-    event_time: at
+    event_time: {field: at, out_of_order: 0s}
 operators:
   minutes:
     from: clicks

@@ -15,8 +15,8 @@ import (
 func TestLateRowsOfAJoinNameTheirSide(t *testing.T) {
 	const pipeline = `pipeline: p
 sources:
-  orders: {topic: orders, schema: {id: int64, at: timestamp}, event_time: at}
-  payments: {topic: payments, schema: {id: int64, paid: timestamp}, event_time: paid}
+  orders: {topic: orders, schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  payments: {topic: payments, schema: {id: int64, paid: timestamp}, event_time: {field: paid, out_of_order: 0s}}
 operators:
   pairs: {from: {left: orders, right: payments}, join: {on: id, within: 1m}}
 sinks:

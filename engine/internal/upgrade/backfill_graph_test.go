@@ -18,7 +18,7 @@ import (
 
 // suppliedSources are the sources of the pipelines here. One is left out unless an operator reads it.
 var suppliedSources = map[string]string{
-	"sales":  `{topic: sales, schema: {at: timestamp, shop: string, amount: int64}, event_time: at}`,
+	"sales":  `{topic: sales, schema: {at: timestamp, shop: string, amount: int64}, event_time: {field: at, out_of_order: 0s}}`,
 	"visits": `{topic: visits, schema: {shop: string|null, door: string}}`,
 	"shops":  `{topic: shops, schema: {shop: string, city: string}, table: shop}`,
 	"stores": `{postgres: {url: "postgres://127.0.0.1/db", table: stores}, schema: {shop: string, city: string}, table: shop}`,

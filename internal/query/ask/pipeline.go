@@ -166,8 +166,7 @@ func (w *pipelineWriter) aggregateText(config spec.Config) (text string) {
 		if w.settings.Zone.String() != "UTC" {
 			zone = ", zone: " + yamltext.Scalar(w.q.Zone)
 		}
-		text += "# Unlike in a query, a row is late if its window has closed; see out_of_order.\n" +
-			"window: {tumbling: " + strings.TrimSpace(w.q.Window) + zone + "}\n" // truncate has accepted it as a length
+		text += "window: {tumbling: " + strings.TrimSpace(w.q.Window) + zone + "}\n" // truncate has accepted it as a length
 	}
 	return text + "compute:\n" + entriesText(config.Get("compute").Map, "  ")
 }

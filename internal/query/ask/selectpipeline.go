@@ -45,9 +45,6 @@ func (p *Plan) selectText(keepRows bool) string {
 	}
 	name := withChecksum(strings.Join(names, "_"), p.q.SQL, p.q.Schema, p.q.Zone, p.q.Records, operators.String())
 	fmt.Fprintf(&operators, "  %s:\n", p.name)
-	if p.sql.windows != nil {
-		operators.WriteString("    # Unlike in a query, a row is late if its window has closed; see out_of_order.\n")
-	}
 	query := blockText(p.rewritten())
 	if keepRows {
 		operators.WriteString("    sql:\n      keep_rows: true # the state grows with every row of the input\n" + yamltext.Indent("query: "+query, 6))

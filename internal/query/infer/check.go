@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -116,9 +115,6 @@ func (c *check) finish() error {
 	}
 	if c.Time != nil {
 		c.fitTimes(&c.times)
-	}
-	if t := c.Time; t != nil && t.Disorder > max(time.Minute, t.Last.Sub(t.First)/2) {
-		c.note(Finding{}, "the rows are not sorted by time, so windows stay open for out_of_order: %s", roundUp(t.Disorder))
 	}
 	return nil
 }

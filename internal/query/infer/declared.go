@@ -128,11 +128,7 @@ func (s *Source) chooseTime(rows int) {
 		if !c.isTime() || len(c.Values) != rows {
 			continue
 		}
-		if s.several && !s.Whole {
-			s.note(Finding{}, "the files may overlap in time, and windows would then lose rows as late; for windows, add event_time: {%s} with an out_of_order that covers the overlap", c.asEventTime().setting())
-		} else {
-			s.Time = c.asEventTime()
-		}
+		s.Time = c.asEventTime()
 		return
 	}
 }

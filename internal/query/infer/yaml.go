@@ -170,25 +170,26 @@ func (s *Source) writeTime(b *strings.Builder) {
 	if t.ofRecord {
 		fmt.Fprintf(b, "record: {%s: time} # the values hold no time, so take the record's\n", t.Field)
 	}
-	b.WriteString("event_time: # when a row happened; this closes windows, not the clock\n")
+	b.WriteString("event_time: # when a row happened\n")
 	if t.expr != "" {
 		fmt.Fprintf(b, "  expr: %s\n", yamltext.Expression(t.expr))
 	} else {
 		fmt.Fprintf(b, "  field: %s\n", yamltext.Scalar(t.Field))
 	}
+	if s.query {
+		return
+	}
 	seen := "the sample is in order"
 	if t.Disorder > 0 {
 		seen = "the sample needs " + spec.DurationText(t.Disorder)
 	}
-	fmt.Fprintf(b, "  out_of_order: %s # how long to wait for delayed rows; %s\n", roundUp(t.Disorder), seen)
+	if s.several {
+		seen += ", but the files may overlap in time"
+	}
+	b.WriteString("  # Any row corrects its window. For final results, as dedup and a file sink need, say how late a row can be:\n")
+	fmt.Fprintf(b, "  # out_of_order: %s # %s\n", roundUp(t.Disorder), seen)
 	if s.maxAhead > 0 {
-		fmt.Fprintf(b, "  max_ahead: %s # a misdated row fails instead of making all after it late; a real gap passes\n", roundUp(s.maxAhead))
-	}
-	if s.Topic != "" {
-		b.WriteString("  idle: 30s # a partition that is silent for this long no longer holds windows open\n")
-	}
-	if s.Topic != "" && !s.query {
-		b.WriteString("  on_silence: wait # a pause of the whole topic loses no row; with advance, the clock closes the last windows\n")
+		fmt.Fprintf(b, "  # max_ahead: %s # a misdated row fails; a real gap passes\n", roundUp(s.maxAhead))
 	}
 }
 

@@ -167,7 +167,7 @@ func (cs Columns) addAggregated(n *dsl.Node, in Columns, totals bool) {
 	window, groups := n.Config.Values["window"].Sub, n.Op.Through == nil
 	running := window != nil && window.Values["last"].Text == "unlimited"
 	sketches := groups || running // other frames keep their rows
-	totals = totals && groups && n.Op.Timing == nil
+	totals = totals && groups && n.WindowTiming() == nil
 	if groups {
 		for _, name := range n.Op.Key[0] {
 			c := in.Get(name)

@@ -88,7 +88,7 @@ func bins(stride, origin, zone string) Windows {
 
 // addWindows adds the bounds of an aggregate's windows, if it has fixed ones.
 func (cs Columns) addWindows(n *dsl.Node) {
-	timing, config := n.Op.Timing, n.Config.Values["window"].Sub
+	timing, config := n.WindowTiming(), n.Config.Values["window"].Sub
 	if timing == nil || timing.Grid == "" || config == nil {
 		return
 	}

@@ -105,6 +105,9 @@ func (g *Grid) Longest() int64 {
 	return g.wall + (g.months*31+2)*Day
 }
 
+// CanSkip reports whether a change of the zone's clock can leave an interval empty.
+func (g *Grid) CanSkip() bool { return g.wall > 0 && g.wall < Day }
+
 // Whole reports whether all boundaries are multiples of unit, which divides a second.
 func (g *Grid) Whole(unit int64) bool {
 	return g.shift%unit == 0 && g.wall%unit == 0 && (g.step == 0 || g.step%unit == 0 && g.phase%unit == 0)

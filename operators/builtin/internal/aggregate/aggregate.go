@@ -44,17 +44,17 @@ var aggregateSpec = &operators.Spec{
 	Doc:     withFunctions(aggregateDoc),
 	Fields: []spec.Field{
 		verb.By("the grouping columns; without them all rows form one group", "[ad]"),
-		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
+		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m}"},
 		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
 		{Name: "compute", Type: spec.ExprMap, Doc: "column name: an aggregate function, or an expression around some. Without it and without a window, the result is the distinct values of `by`", Example: "{clicks: count(), spend: sum(spend)}"},
 		table.ExpireField,
-		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when to emit results: once, when the window is final, or also early, at the end of each epoch that changes them (tumbling and session windows only)", Example: "on_change"},
+		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Doc: "when to emit final windows: once, when they close, which is the default; or also at the end of each epoch that changes them (tumbling and session windows only). For corrected windows, `on_change` lets a sink that only appends get every change", Example: "on_change"},
 	},
 	Example: `per_ad_minute:
   from: spend
   aggregate:
     by: [ad]
-    window: {tumbling: 1m, lateness: 10s}
+    window: {tumbling: 1m}
     compute: {clicks: count(), spend: sum(spend)}
 `,
 	Plan: planNamingChanges,
@@ -84,7 +84,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		return planTotals(c, in, by, false)
 	}
 	if expire := c.Get("expire"); expire.Duration > 0 {
-		c.Errorf(expire.Pos, "window", "a window frees its keys when it closes, so expire does not apply").Hint = "remove expire, or the window"
+		c.Errorf(expire.Pos, "window", "expire does not apply to windows").Hint = "remove it; with out_of_order in the source's event_time, a window frees its keys when it closes"
 	}
 	w, err := window.Plan(c.Get("window"))
 	var f *fill
@@ -92,6 +92,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		f, err = planFill(c.Get("fill"), w)
 	}
 	c.Add(err)
+	if err == nil && isCorrected(c, in, w) {
+		return planCorrected(c, by, w)
+	}
 	emit := c.Get("emit").Text
 	if err == nil && emit == onChange {
 		checkEarly(c, w)

@@ -20,6 +20,8 @@ var (
 
 	_ operator.Definer = (*computation)(nil)
 
+	_ operators.KeyReader = (*correctedSessions)(nil)
+
 	_ operators.EpochFlusher = (*over)(nil)
 	_ operators.KeyReader    = (*over)(nil)
 	_ operators.TableScanner = (*over)(nil)

@@ -1,8 +1,8 @@
 // Package aggregate implements the verbs aggregate and over, which share the `compute` mapping. Package aggfunc has the
 // functions, and package window assigns rows to windows. There are four operators:
 //
-//	aggregate  event-time windows: tumbling, hopping, cumulative and session
-//	totals     no window: a table with one row per key
+//	aggregate  final event-time windows: tumbling, hopping, cumulative and session
+//	totals     no window, or corrected windows: a table with one row per key
 //	trailing   a window that ends at each row (`last`, `last_rows`, `next`)
 //	over       SQL's window functions: a table with every input row
 //
@@ -24,6 +24,7 @@
 //	hopping*.go   hopping windows, merged from panes in memory or a page at a time
 //	session*.go   session windows, merged from fragments
 //	totals*.go    the aggregate without a window
+//	corrected*.go windows that never close, as totals whose keys include the window
 //	trailing*.go  trailing windows: the rows in memory (trail), and their two layouts in state (store)
 //	over*.go      the verb over
 //	combine*.go   pre-aggregation before the exchange

@@ -36,9 +36,10 @@ type totals struct {
 	readers    []aggfunc.ElementReader // the accumulators that implement ElementReader
 	limits     []float64               // by argument: the largest retractable value; 0 means no limit
 
-	silent    bool       // see Silence
-	retracted bool       // this instance may have retracted a row, so a group can have no rows
-	only      *onlyGroup // nil unless this task has the row for no input
+	silent       bool       // see Silence
+	deletesFirst bool       // an epoch emits the groups that have lost all rows before the others
+	retracted    bool       // this instance may have retracted a row, so a group can have no rows
+	only         *onlyGroup // nil unless this task has the row for no input
 
 	expires table.ExpiryPlan
 	expiry  *table.Expiry // nil if no key expires
@@ -184,6 +185,9 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 	}
 	was, changed := groups.Changed(t.changed[:0])
 	t.changed = changed
+	if t.deletesFirst {
+		moveEmptyToFront(groups, changed)
+	}
 	for len(changed) > 0 && !t.silent {
 		n := min(len(changed), verb.ResultBatch/2)
 		if err := t.emit(was, groups, changed[:n], out); err != nil {
@@ -204,6 +208,17 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 		}
 	}
 	return t.only.create(groups) // recreate the group, so that nothing is left of the retracted rows
+}
+
+// moveEmptyToFront reorders changed, so that the groups without rows come first.
+func moveEmptyToFront(groups *statestore.Table, changed []statestore.Changed) {
+	empty := 0
+	for i, c := range changed {
+		if !c.IsLive || groups.Words()[c.Is] == 0 {
+			changed[i], changed[empty] = changed[empty], c
+			empty++
+		}
+	}
 }
 
 // hasResult reports whether a group in state is a row of the table.

@@ -13,8 +13,12 @@ import (
 
 // totalsResults holds the output rows of groups: key columns, then computed columns.
 type totalsResults struct {
-	keys     int // number of leading key columns
+	keys     int // number of leading columns that no call computes
 	cols     []*columnar.Buffer
+	keyParts []*columnar.Buffer // the buffers that get the columns of a state key, in its order
+	// addBounds, if not nil, appends those bounds of the groups' windows that are not in their keys.
+	addBounds func(t *statestore.Table, slots []statestore.Slot)
+
 	batch    columnar.Batch
 	computed []int         // the columns after the key
 	text     table.Encoded // the computed columns, encoded to compare rows
@@ -24,7 +28,8 @@ type totalsResults struct {
 }
 
 func newTotalsResults(schema *columnar.Schema, keys int) totalsResults {
-	return totalsResults{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, computed: verb.AllColumns(schema)[keys:]}
+	cols := verb.NewBuffers(schema.Columns)
+	return totalsResults{keys: keys, cols: cols, keyParts: cols[:keys], batch: columnar.Batch{Schema: schema}, computed: verb.AllColumns(schema)[keys:]}
 }
 
 func (r *totalsResults) reset() {
@@ -46,9 +51,12 @@ func (r *totalsResults) add(t *statestore.Table, slots []statestore.Slot, now *s
 		now.Prefetch(keys[:n])
 		for _, s := range keys[:n] {
 			r.key = now.Key(r.key[:0], s)
-			if err := columnar.DecodeKey(r.key, r.cols[:r.keys]); err != nil {
+			if err := columnar.DecodeKey(r.key, r.keyParts); err != nil {
 				return fmt.Errorf("aggregate: the key %x: %w", r.key, err)
 			}
+		}
+		if r.addBounds != nil {
+			r.addBounds(t, slots[:n])
 		}
 		for i, acc := range accs {
 			column = r.keys + i

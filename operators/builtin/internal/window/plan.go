@@ -13,6 +13,9 @@ import (
 // MaxOverlap limits the hopping windows per row: a day in steps of ten seconds.
 const MaxOverlap = 8640
 
+// Endless is a `longest` that cuts no session, in microseconds: a hundred years.
+const Endless = 100 * 365 * calendar.Day
+
 // Fields declares the `window` mapping.
 var Fields = []spec.Field{
 	{Name: "tumbling", Type: spec.Period, Doc: "consecutive windows of this length: a fixed duration such as `90s` or `1h`, or calendar days (`1d`), weeks from Monday (`1w`), months (`1mo`) or years (`1y`) in the time zone", Example: "1m"},
@@ -25,14 +28,14 @@ var Fields = []spec.Field{
 		{Name: "step", Type: spec.Period, Required: true, Doc: "how often results are emitted, counted from the window's start", Example: "1m"},
 	}},
 	{Name: "session", Type: spec.Duration, Min: "1us", Doc: "session windows with this inactivity gap. A session starts with its first row and ends one gap after its last", Example: "30m"},
-	{Name: "longest", Type: spec.Duration, Doc: "the maximum session length, accurate to one gap; at least twice the gap. Defaults to one day or twice the gap, whichever is longer", Example: "12h"},
+	{Name: "longest", Type: spec.Duration, Doc: "the maximum length of a final session, accurate to one gap; at least twice the gap. Defaults to one day or twice the gap, whichever is longer", Example: "12h"},
 	trailingFields[0],
 	trailingFields[1],
 	trailingFields[2],
 	trailingFields[3],
 	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "shifts the start of windows: `6h` starts days at 06:00, `6d` starts weeks on Sunday", Example: "6h"},
 	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose clock the windows follow. Without it, days, weeks, months and years follow the pipeline's zone, and fixed lengths UTC", Example: "Europe/Berlin"},
-	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows", Example: "10s"},
+	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows. Stating it makes the results final", Example: "10s"},
 }
 
 // TumblingFields returns the fields of a window that can only be tumbling.

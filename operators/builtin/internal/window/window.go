@@ -88,6 +88,14 @@ func (w Assigner) Bounds(label int64) (start, end int64) {
 	return w.Grid.End(w.Grid.Next(label, -w.Panes)), w.Grid.End(label)
 }
 
+// SharesStarts reports whether several windows can begin at one time, because the zone's clock skips their starts.
+func (w Assigner) SharesStarts() bool { return w.Panes > 1 && w.Grid.CanSkip() }
+
+// EndOf returns the end of the tumbling or hopping window that begins at start. SharesStarts must be false.
+func (w Assigner) EndOf(start int64) int64 {
+	return w.Grid.End(w.Grid.Next(w.Grid.At(start).Label, w.Panes-1))
+}
+
 // inRange reports whether every window that contains t fits into int64.
 func (w Assigner) inRange(t int64) bool {
 	reach := (w.Panes + 1) * w.Grid.Longest()
