@@ -53,20 +53,20 @@ func TestDocsPipelines(t *testing.T) {
 }
 
 const (
-	clickColumns = "schema: {ad: string, user: string, kind: string, price: int64|null, spend: float64, at: timestamp}, event_time: at"
+	clickColumns = "schema: {ad: string, user: string, kind: string, price: int64|null, spend: float64, at: timestamp}, event_time: {field: at, out_of_order: 0s}"
 	saleColumns  = "schema: {shop: string, city: string, price: float64, quantity: int64, amount: float64, items: [{sku: string}], " +
-		"trace: string, agent: string, sold_at: timestamp}, event_time: sold_at"
+		"trace: string, agent: string, sold_at: timestamp}, event_time: {field: sold_at, out_of_order: 0s}"
 )
 
 // sampleSources has the schema of each name that a fragment reads.
 var sampleSources = map[string]string{
 	"clicks": clickColumns, "paid": clickColumns, "spend": clickColumns, "per_minute": clickColumns,
 	"sales": saleColumns, "lines": saleColumns, "priced": saleColumns, "totals": saleColumns,
-	"per_ad":   "schema: {ad: string, window_start: timestamp, window_end: timestamp, n: int64, at: timestamp}, event_time: at",
+	"per_ad":   "schema: {ad: string, window_start: timestamp, window_end: timestamp, n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}",
 	"slim":     "schema: {at: timestamp, city: string}",
 	"readings": "schema: {device: string, status: string}",
-	"orders":   "schema: {id: int64, at: timestamp}, event_time: at",
-	"payments": "schema: {order_id: int64, at: timestamp}, event_time: at",
+	"orders":   "schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}",
+	"payments": "schema: {order_id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}",
 	"users":    "schema: {id: string, name: string}, table: {key: id}",
 	"guests":   "schema: {id: string, name: string}, table: {key: id}",
 	"carts":    "schema: {cart: int64, user: string}, table: {key: cart}",

@@ -74,27 +74,39 @@ func TestReadmePipelineIsValid(t *testing.T) {
 	}
 }
 
-// TestReadmeWalkThrough adds README's operator to README's pipeline, and types the transcript.
+// TestReadmeWalkThrough saves README's pipeline, and types the transcript.
 func TestReadmeWalkThrough(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
-	block := func(language string) string { return strings.Join(blocks(t, "../README.md", language)[0], "\n") }
+	r.must(os.WriteFile(filepath.Join(r.dir, "ads.yaml"), []byte(readmeBlock(t, "yaml")), 0o644))
+	for _, step := range strings.Split("\n"+readmeBlock(t, "console"), "\n$ ")[1:] {
+		command, shown, _ := strings.Cut(step, "\n")
+		r.enter(command, shown)
+	}
+}
+
+// TestReadmeOperator adds README's operator to README's pipeline, with the two lines that README gives.
+func TestReadmeOperator(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
 	compiled, err := os.ReadFile("readme_operator_test.go")
 	r.must(err)
-	if !strings.Contains(squeeze(string(compiled)), squeeze(block("go"))) {
+	if !strings.Contains(squeeze(string(compiled)), squeeze(readmeBlock(t, "go"))) {
 		t.Error("README.md and readme_operator_test.go have different operators")
 	}
 	page, err := os.ReadFile("../README.md")
 	r.must(err)
-	use := regexp.MustCompile("overspent: [^`]+").FindString(string(page))
-	pipeline := strings.Replace(block("yaml"), "sinks:", "  "+use+"\nsinks:\n  alerts: {from: overspent, topic: alerts}", 1)
-	r.must(os.WriteFile(filepath.Join(r.dir, "ads.yaml"), []byte(pipeline), 0o644))
+	line := func(key string) string { return regexp.MustCompile(key + `: \{[^\x60]+`).FindString(string(page)) }
+	edits := strings.NewReplacer("event_time: at", line("event_time"), "sinks:", "  "+line("overspent")+"\nsinks:\n  alerts: {from: overspent, topic: alerts}")
+	r.must(os.WriteFile(filepath.Join(r.dir, "ads.yaml"), []byte(edits.Replace(readmeBlock(t, "yaml"))), 0o644))
 
-	for _, step := range strings.Split("\n"+block("console"), "\n$ ")[1:] {
-		command, shown, _ := strings.Cut(step, "\n")
-		r.enter(command, shown)
-	}
+	r.enter("millrace run ads.yaml --data data 2> run.log &", "")
+	r.enter(`printf '{"ad":"tea","kind":"click","price":70,"at":"2026-03-02T%s:00Z"}\n' 09:00 09:02 | millrace produce ad-clicks`, "wrote 2 records to ad-clicks")
 	r.enter("millrace consume alerts", `{"ad":"tea","spent":70}`)
+}
+
+func readmeBlock(t *testing.T, language string) string {
+	return strings.Join(blocks(t, "../README.md", language)[0], "\n")
 }
 
 // TestCommonCommandsExist asks every command that the guide's overview lists for its help.
