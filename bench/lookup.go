@@ -42,7 +42,7 @@ func lookup(ctx context.Context, b *fixture) error {
 func (c comparison) withAuctions(ctx context.Context, b *fixture) (comparison, error) {
 	topic := b.unique("auctions")
 	c.yaml = strings.Replace(c.yaml, "sources:\n",
-		"sources:\n  auctions: {topic: "+topic+", format: json, schema: {id: int64, rating: int64}, table: {key: id}}\n", 1)
+		"sources:\n  auctions: {topic: "+topic+", format: json, schema: {id: int64, rating: int64}, table: {key: id}, event_time: {idle: 1s}}\n", 1)
 	c.moreRows = events.Auctions
 	return c, b.writeAuctions(ctx, topic)
 }

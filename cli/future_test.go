@@ -43,9 +43,15 @@ sinks:
 
 const failedSink = "  failed: {from: errors, stdout: {}, format: json}\n"
 
+// With a bound and no max_ahead, one row that was dated a month ahead made all rows after it late.
+func TestAMisdatedRowOfAFileCountsAndMakesNoneLate(t *testing.T) {
+	inFolder(t, map[string]string{"in.jsonl": viewsWith(20), "p.yaml": viewsPipeline("file: in.jsonl", "", "")})
+	millrace(t, "", "run", "p.yaml", "--listen", "none", "--admin-listen", "none", "-q").want(t, exitOK, `"n":1999`, `"n":1000`, `"n":1,`)
+}
+
 // One misdated row made all after it late. The run exited with 0, under -q in silence, and counted them once per branch.
 func TestARowFromTheFutureIsNamedAndTheRemedyWorks(t *testing.T) {
-	inFolder(t, map[string]string{"in.jsonl": viewsWith(20), "p.yaml": viewsPipeline("file: in.jsonl", "", "")})
+	inFolder(t, map[string]string{"in.jsonl": viewsWith(20), "p.yaml": viewsPipeline("file: in.jsonl", ", max_ahead: unlimited", "")})
 	run := []string{"run", "p.yaml", "--data", "data", "--sync", "os", "--listen", "none", "--admin-listen", "none", "-q"}
 	first := millrace(t, "", run...)
 	first.want(t, exitOK)

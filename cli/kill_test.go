@@ -37,7 +37,7 @@ sources:
   plans:
     topic: {name: plans, batch_rows: "${READ}"}
     schema: {user: string, plan: int64, since: timestamp(ms)}
-    event_time: {field: since, out_of_order: 0s}
+    event_time: {field: since, out_of_order: 0s, idle: 1s}
     table: {key: user, history: true}
 operators:
   large:

@@ -200,7 +200,7 @@ func TestWhatIsHeld(t *testing.T) {
 
 // In an unbounded pipeline, a join with a file depends on when the file is reloaded.
 func TestClassOfJoinsWithTables(t *testing.T) {
-	const schema = "schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}"
+	const schema = "schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s, idle: 1s}"
 	for _, c := range []struct {
 		stream, table string
 		want          operators.Class
@@ -284,7 +284,7 @@ func TestEventTimeExpression(t *testing.T) {
 func TestNullAsAWord(t *testing.T) {
 	g, err := dsl.Parse("t.yaml", []byte(`pipeline: p
 sources:
-  s: {topic: in, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  s: {topic: in, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s, on_silence: advance}}
 operators:
   a: {from: s, aggregate: {window: {tumbling: 1m}, fill: {with: null, for: 1h}, compute: {n: count()}}}
 sinks:

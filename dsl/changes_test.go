@@ -19,7 +19,7 @@ operators:
 sinks:
   out: {from: priced, topic: out}
 `
-	const timed = ", event_time: at, table: {key: id}"
+	const timed = ", event_time: {field: at, idle: 1s}, table: {key: id}"
 	for _, c := range []struct {
 		source string
 		dated  bool
@@ -30,9 +30,9 @@ sinks:
 		{"file: r.jsonl" + timed, false},
 		{"postgres: {url: 'postgres://u@localhost/d', table: r}" + timed, false},
 		{"mysql: {url: 'mysql://u@localhost/d', table: r}" + timed, false},
-		{"topic: r, table: {key: id}", false},
+		{"topic: r, event_time: {idle: 1s}, table: {key: id}", false},
 		{"topic: r, event_time: {arrival: true}, table: {key: id}", false},
-		{"topic: r, event_time: at, table: {key: id, history: false}", false},
+		{"topic: r, event_time: {field: at, idle: 1s}, table: {key: id, history: false}", false},
 	} {
 		g, err := dsl.Parse("p.yaml", fmt.Appendf(nil, pipeline, c.source), dsl.Catalog{})
 		if err != nil {

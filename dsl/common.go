@@ -108,13 +108,15 @@ var eventTimeFields = []spec.Field{
 		Doc: "How far a row can lag behind the newest row of the source. It makes results [final](../guide/pipelines.md#final-results), and a row that lags further may be late. " +
 			"Without it, windows [correct themselves](../guide/pipelines.md#corrected-results)."},
 	{Name: "idle", Type: spec.Duration, Default: "30s", Min: "1s", Values: []string{never},
-		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the other partitions. `never` disables this."},
-	{Name: "on_silence", Type: spec.Enum, Values: []string{"advance", "wait"}, Default: "advance",
-		Doc: "What happens while all partitions are idle. With `advance`, other sources or the clock close the results that wait, and rows that come for those later are late. " +
-			"With `wait` only the source's own rows do, so a pause loses nothing if the partitions resume within `idle` of each other. See [quiet input](../guide/pipelines.md#quiet-input)."},
-	{Name: "max_ahead", Type: spec.Duration, Default: unlimited, Values: []string{unlimited},
-		Doc: "How far a row's event time may be ahead of its record's timestamp, or jump ahead of the rows around it. A row further ahead fails instead of closing every window up to that time. " +
-			"A real gap in the data passes. See [rows from the future](../guide/pipelines.md#rows-from-the-future)."},
+		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the other partitions. `never` disables this. " +
+			"For a [joined table](event-time.md#joined-tables) it has no default, and needs no `field`."},
+	{Name: "on_silence", Type: spec.Enum, Values: []string{"advance", "wait"}, Default: "wait",
+		Doc: "What happens while all partitions are idle. With `wait`, only the source's own rows close results, so a pause loses nothing. " +
+			"With `advance`, other sources or the clock close the results that wait, and rows that come for those later are late. " +
+			"An operator that [reports silence](event-time.md#idle-partitions) needs it stated."},
+	{Name: "max_ahead", Type: spec.Duration, Example: "1h", Values: []string{unlimited},
+		Doc: "How far a row's event time may be ahead of its record's timestamp, or jump ahead of the rows around it, before the row fails. Without it, such a row counts, but closes no result. " +
+			"With `unlimited` it closes results like any other row, as a simulation needs. See [rows from the future](event-time.md#rows-from-the-future)."},
 }
 
 var policyFields = []spec.Field{

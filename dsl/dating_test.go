@@ -10,7 +10,7 @@ import (
 const datedPipeline = `pipeline: p
 sources:
   sales: {topic: sales, schema: {born: timestamp, shop: string, v: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
-  shops: {topic: shops, schema: {opened: timestamp, shop: string, town: string}, table: {key: shop}}
+  shops: {topic: shops, schema: {opened: timestamp, shop: string, town: string}, table: {key: shop}, event_time: {idle: 1s}}
 operators:
   sums: {from: sales, aggregate: {by: shop, window: {tumbling: 1h}, compute: {v: sum(v)}}}
   counts: {from: sales, aggregate: {by: shop, window: {tumbling: 1h}, compute: {n: count()}}}

@@ -23,6 +23,8 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 		Waits:      c.Get("on_silence").Text == "wait",
 		MaxAhead:   c.Get("max_ahead").Duration,
 	}
+	et.SilenceStated = c.Get("on_silence").Set
+	et.DatedAhead = c.Get("max_ahead").Set && et.MaxAhead == 0
 	field, expr := c.Get("field"), c.Get("expr")
 	switch {
 	case expr.Set:

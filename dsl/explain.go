@@ -344,8 +344,13 @@ func (et *EventTime) describe() string {
 	} else {
 		parts = append(parts, "idle after "+spec.DurationText(et.Idle))
 	}
-	if et.Waits {
+	if !et.Waits {
+		parts = append(parts, "advances in silence")
+	} else if et.SilenceStated {
 		parts = append(parts, "waits in silence")
+	}
+	if et.DatedAhead {
+		parts = append(parts, "may be dated ahead")
 	}
 	if !et.Closes {
 		parts = []string{name, "in any order"}

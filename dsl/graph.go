@@ -92,6 +92,9 @@ type Node struct {
 	HasEventTime bool
 	// EventTime configures a source's event time; nil if it has none.
 	EventTime *EventTime
+	// TableWait is set if a source's event_time states idle or `on_silence: wait`. A table source without a time column
+	// can state those too, and then has no EventTime.
+	TableWait *TableWait
 	// RecordTimes is set if a source has no event time but a downstream node needs record timestamps.
 	RecordTimes bool
 	// History is set if a table source has its full history. Otherwise its contents when first
@@ -183,11 +186,15 @@ type EventTime struct {
 	// Idle is how long a split must have been at its end before its watermark
 	// follows the other splits or the clock; 0 is `never`.
 	Idle time.Duration
-	// Waits is `on_silence: wait`: idle splits follow neither the clock nor other sources.
+	// Waits is set unless the file has `on_silence: advance`: idle splits follow neither the clock nor other sources.
 	Waits bool
+	// SilenceStated records whether the file sets on_silence.
+	SilenceStated bool
 	// MaxAhead is how far event time may lie after the record's own log timestamp, or jump ahead of the rows around it,
 	// before the row is an error; 0 means no limit.
 	MaxAhead time.Duration
+	// DatedAhead is a stated `max_ahead: unlimited`: a row moves the watermark however far ahead it is dated.
+	DatedAhead bool
 
 	// Closes is set if the file asks for final results, with OutOfOrder, Idle, Waits or Arrival.
 	Closes     bool
@@ -195,6 +202,17 @@ type EventTime struct {
 
 	// Stated and IdleStated record whether the file sets OutOfOrder and Idle.
 	Stated, IdleStated bool
+}
+
+// StatesWait reports whether the file has `on_silence: wait`. Only that, and not the default, switches on what costs more.
+func (et *EventTime) StatesWait() bool { return et.Waits && et.SilenceStated }
+
+// TableWait says how long a join by time waits for the changes of a table source.
+type TableWait struct {
+	// Idle is how long a split must have been at its end before the table counts as complete; 0 is `never`.
+	Idle time.Duration
+	// Waits is `on_silence: wait`: only later changes show that the table is complete.
+	Waits bool
 }
 
 // Action is what happens to a row that fails.

@@ -44,7 +44,7 @@ func TestHintsOfferTheTimeOfArrival(t *testing.T) {
 sources:
   hits: {topic: hits, schema: {n: int64, page: string}, `+eventTime+`}
   others: {topic: others, schema: {n: int64, page: string}, event_time: {arrival: true, field: arrived}}
-  pages: {topic: pages, record: {id: key}, schema: {title: string}, table: id}
+  pages: {topic: pages, record: {id: key}, schema: {title: string}, table: id, event_time: {idle: 1s}}
 operators:
   it: {`+operator+`}
 sinks:

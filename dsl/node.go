@@ -249,7 +249,10 @@ func (r *reader) commonValue(d *draft, name string, t *tree, v spec.Value) {
 		d.table, d.History = t, v.Sub.Get("history").Bool
 		d.statesHistory = v.Sub.Get("history").Set
 	case "event_time":
-		d.EventTime = r.eventTime(*v.Sub, v.Pos)
+		d.TableWait = tableWait(*v.Sub)
+		if d.table == nil || !onlyWaits(*v.Sub) { // table precedes event_time in the fields
+			d.EventTime = r.eventTime(*v.Sub, v.Pos)
+		}
 	case "key":
 		d.Key = v.Names
 	case "on_error":

@@ -161,6 +161,7 @@ func (r *reader) planOperator(d *draft) {
 	d.DecidesLate = p.Timing != nil && undecided
 	d.decided = p.Timing != nil || !undecided
 	r.ports(d, s.Inputs, in)
+	r.checkSilence(d)
 	switch {
 	case p.Timing != nil && untimed:
 		r.errorf(d.verbPos, "event-time", "%s needs event time, but its input has none", d.Verb).Hint = eventTimeHint(d.Node)

@@ -28,7 +28,7 @@ pipeline: shop
 sources:
   orders: {topic: orders, schema: {id: int64, customer: int64, city: string, total: int64, at: timestamp}, event_time: &time {field: at, out_of_order: 0s}}
   payments: {topic: payments, schema: {id: int64, amount: int64, at: timestamp}, event_time: *time}
-  customers: {topic: customers, schema: {name: string, city: string}, record: {id: int(key)}, table: id}
+  customers: {topic: customers, schema: {name: string, city: string}, record: {id: int(key)}, table: id, event_time: {idle: 1s}}
 sinks:
   out: {from: q, topic: out}
 `

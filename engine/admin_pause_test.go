@@ -168,7 +168,7 @@ func TestEventTimeStandsStillDuringAPause(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		w := s.start(`pipeline: p
 options: {state_partitions: 1, epoch_max: 10ms}
-sources: {s: {topic: in, schema: {t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 1s}}}
+sources: {s: {topic: in, schema: {t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 1s, on_silence: advance}}}
 operators: {n: {from: s, aggregate: {window: {hopping: {size: 1m, slide: 2s}}, compute: {n: count()}}}}
 sinks: {o: {from: n, topic: out}}
 `, Options{})

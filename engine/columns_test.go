@@ -32,7 +32,7 @@ func inColumnsSite(t *testing.T, test func(*columnsSite)) {
 func columnsFile(settings, compute string, more ...string) string {
 	file := fmt.Sprintf(`pipeline: p
 options: {state_partitions: 4, epoch_max: 10ms}
-sources: {s: {topic: in, schema: {city: string, total: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
+sources: {s: {topic: in, schema: {city: string, total: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s, on_silence: advance}}}
 operators:
   a: {from: s, aggregate: {by: [city], %s compute: {%s}}}
   %s

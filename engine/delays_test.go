@@ -31,10 +31,10 @@ func TestDelaysNameTheirCause(t *testing.T) {
 		"trailing":    {"idle: 15s, on_silence: wait", 1, 30, 0, 30, 10, "idle ticks/", "is 15s: lower"},
 		"backlog":     {"idle: 1s", 12, 30, 100, 30, 0, "backlog ticks/1", "as it is read"},
 		"clock off":   {"idle: 1s, on_silence: wait", 12, 15, 0, 50, 30, "silent ", "on_silence: advance"},
-		"clock":       {"", 12, 15, 0, 40, 20, "silent ", "is 30s: lower"},
+		"clock":       {"on_silence: advance", 12, 15, 0, 40, 20, "silent ", "is 30s: lower"},
 		"before idle": {"on_silence: wait", 12, 15, 0, 40, 20, "silent ", "advance`; `event_time.idle` is 30s"},
 		"prompt":      {"idle: 1s, on_silence: wait", 12, 45, 0, 45, 0, "", ""},
-		"all emitted": {"idle: 1s", 12, 15, 0, 60, 0, "", ""},
+		"all emitted": {"idle: 1s, on_silence: advance", 12, 15, 0, 60, 0, "", ""},
 	}
 	for name, c := range cases {
 		for _, workers := range []int{1, 3} {
@@ -89,14 +89,14 @@ func TestOnlyWaitingResultsAreDelayed(t *testing.T) {
 		"sql: 'SELECT at, count(*) OVER (ORDER BY at) AS n FROM ticks'":          {"never", 1},
 		"from: ticks, aggregate: {window: {session: 5s}, compute: {n: count()}}": {"never", 1},
 		"from: ticks, dedup: {by: [at], within: 5s}":                             {"never", 1},
-		"from: ticks, dedup: {by: [at], within: 10s}":                            {"1s", 0},
+		"from: ticks, dedup: {by: [at], within: 10s}":                            {"1s, on_silence: advance", 0},
 		"from: ticks, aggregate: {compute: {n: count()}}":                        {"never", 0},
 	} {
 		t.Run(operator, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
 				w := s.start(fmt.Sprintf(`
 pipeline: p
-sources: {ticks: {topic: in, schema: {at: timestamp(s)}, event_time: {field: at, out_of_order: 2s, idle: %s}}}
+sources: {ticks: {topic: in, schema: {at: timestamp(s)}, event_time: {field: at, out_of_order: 2s, max_ahead: unlimited, idle: %s}}}
 operators: {o: {%s}}
 sinks: {out: {from: o, topic: out}}`, c.idle, operator), Options{})
 				for second := range int64(10) {
@@ -147,7 +147,7 @@ func TestASilentSourceNamesItsWriter(t *testing.T) {
 		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "ticks", Partitions: 1}))
 		const writer = `
 pipeline: first
-sources: {rows: {topic: events, schema: {at: timestamp(s)}, event_time: {field: at, idle: 1s, on_silence: wait}}}
+sources: {rows: {topic: events, schema: {at: timestamp(s)}, event_time: {field: at, idle: 1s, on_silence: wait, max_ahead: unlimited}}}
 sinks: {out: {from: rows, topic: ticks}}`
 		first := s.start(writer, Options{})
 		w := s.start(strings.Replace(heldFile, "SETTINGS", "idle: 1s, on_silence: wait", 1), Options{})

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -132,10 +133,85 @@ func TestOnlyFastClocksStillCloseWindows(t *testing.T) {
 
 func TestTheClockStartsBehindAFastClock(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		w := s.start(clicksFile("in", "max_ahead: 1h"), Options{})
+		w := s.start(clicksFile("in", "on_silence: advance, max_ahead: 1h"), Options{})
 		s.click("in", 0, 7, 20*time.Second)
 		time.Sleep(40 * time.Second)
 		s.expectSum(w, 7)
+	})
+}
+
+// One row was dated a day ahead, and all rows after it were late. The source had a bound, and no max_ahead.
+func TestAWrongDateMakesNoRowLate(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, c := range map[string]struct {
+		age, dated, stamped time.Duration // of the other rows; how far the row and its record are ahead of the present
+		waits               time.Duration // before the pipeline starts
+	}{
+		"ahead of its record":        {dated: day},
+		"with its record":            {dated: 50 * time.Minute, stamped: 50 * time.Minute},
+		"with its record, read late": {dated: 50 * time.Minute, stamped: 50 * time.Minute, waits: 2 * time.Hour},
+		"in old data":                {age: 30 * day, dated: -29 * day},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				for i := range 30 {
+					if i == 10 {
+						value := fmt.Appendf(nil, `{"k":1,"v":1000,"at":%d}`, time.Now().Add(c.dated).UnixMilli())
+						s.sendWhole("in", client.Message{TimestampMs: time.Now().Add(c.stamped).UnixMilli(), Value: value})
+					}
+					s.click("in", 0, 1, -c.age)
+					time.Sleep(time.Second)
+				}
+				time.Sleep(time.Minute)
+				s.click("in", 0, 0, -c.age)
+				time.Sleep(c.waits)
+				w := s.start(clicksFile("in", ""), Options{})
+				time.Sleep(5 * time.Second)
+				s.expectSum(w, 30)
+			})
+		})
+	}
+}
+
+// After an outage of the producer, the clock had closed the window, and the rest of its rows were late.
+func TestAnOutageMakesNoRowLate(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(clicksFile("in", ""), Options{})
+		s.click("in", 0, 1, 0)
+		for range 4 { // a device with a wrong clock is not cut off
+			time.Sleep(15 * time.Second)
+			s.click("in", 0, 1000, time.Hour)
+		}
+		s.click("in", 0, 2, -time.Minute)
+		s.click("in", 0, 0, 0)
+		time.Sleep(5 * time.Second)
+		s.expectSum(w, 3)
+	})
+}
+
+func TestRowsThatAreAllAheadNameTheRemedy(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		const remedy = "max_ahead: unlimited"
+		var said strings.Builder
+		s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&said, nil)) }
+		w := s.start(clicksFile("in", ""), Options{})
+		s.tune = nil
+		for range 20 {
+			s.click("in", 0, 1, time.Hour)
+			time.Sleep(time.Second)
+		}
+		s.expectSum(w, 0)
+		if d := w.Stats().Delays; len(d) != 1 || d[0].Cause != "ahead" || d[0].Partition != "in/0" || !strings.Contains(d[0].Fix, remedy) {
+			t.Errorf("the delays are %+v", d)
+		}
+		s.must(w.stop())
+		if strings.Count(said.String(), remedy) != 1 {
+			t.Errorf("the log is %q", said.String())
+		}
+		w = s.start(clicksFile("in", remedy), Options{})
+		s.click("in", 0, 0, 2*time.Hour)
+		time.Sleep(5 * time.Second)
+		s.expectSum(w, 20)
 	})
 }
 

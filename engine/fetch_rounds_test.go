@@ -116,7 +116,7 @@ func TestSteadyInputIsFetchedOnceACommit(t *testing.T) {
 
 func TestAHeldFetchIsNoQuietPartition(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		run := s.runSteady(strings.Replace(steadyFile("", perSecond), "out_of_order: 0s", "out_of_order: 0s, idle: 1s", 1))
+		run := s.runSteady(strings.Replace(steadyFile("", perSecond), "out_of_order: 0s", "out_of_order: 0s, idle: 1s, on_silence: advance", 1))
 		if run.counted != run.sent {
 			t.Errorf("the windows have %d of %d rows", run.counted, run.sent)
 		}

@@ -282,7 +282,7 @@ func TestDisconnectedSourceIsNotIdle(t *testing.T) {
 	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
 		w, r := s.run(`pipeline: p
 options: {state_partitions: 1, epoch_max: 10ms}
-sources: {s: {pulled: {}, schema: {v: int64}, record: {at: time}, event_time: {field: at, out_of_order: 0s, idle: 1s}}}
+sources: {s: {pulled: {}, schema: {v: int64}, record: {at: time}, event_time: {field: at, out_of_order: 0s, idle: 1s, on_silence: advance}}}
 operators: {t: {from: s, aggregate: {window: {tumbling: 10ms}, compute: {total: sum(v)}}}}
 sinks: {o: {from: t, topic: out}}`, Options{})
 		r.health.Outage(errors.New("gone"))

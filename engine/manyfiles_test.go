@@ -28,7 +28,7 @@ sinks: {o: {from: s, topic: out}}
 const countFilesFile = `pipeline: p
 options: {state_partitions: 2}
 sources:
-  s: {file: {path: "in/*", follow: true}, format: json, schema: {v: int64, t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 10s}}
+  s: {file: {path: "in/*", follow: true}, format: json, schema: {v: int64, t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 10s, on_silence: advance}}
 operators:
   counts: {from: s, aggregate: {window: {tumbling: 10s}, compute: {n: count()}}}
   short: {from: counts, map: {n: n}}
@@ -314,7 +314,7 @@ func TestKeysExpireByTheNewestOfManyFiles(t *testing.T) {
 // No window closed while a folder got a file more often than idle, since each file restarted all timers.
 func TestNewFilesDoNotHoldWindowsOpen(t *testing.T) {
 	t.Parallel()
-	const topic = "  q: {topic: in, schema: {v: int64, t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 10s}}\noperators:"
+	const topic = "  q: {topic: in, schema: {v: int64, t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 10s, on_silence: advance}}\noperators:"
 	file := strings.NewReplacer("operators:", topic, "from: s,", "from: [s, q],").Replace(countFilesFile)
 	for _, test := range []struct{ files, workers int }{{1, 1}, {manyFiles, 1}, {manyFiles, 2}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {

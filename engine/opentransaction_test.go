@@ -14,7 +14,7 @@ func TestLagCountsRecordsBehindAnOpenTransaction(t *testing.T) {
 	const stateless = "pipeline: p\noptions: {workers: %d}\nsources: {s: {topic: in, schema: {v: int64}}}\nsinks: {out: {from: s, topic: out}}"
 	const windows = `pipeline: p
 options: {workers: %d}
-sources: {s: {topic: in, schema: {v: int64}, event_time: {expr: 'from_unix(v, "s")', idle: 1s}}}
+sources: {s: {topic: in, schema: {v: int64}, event_time: {expr: 'from_unix(v, "s")', idle: 1s, on_silence: advance}}}
 operators: {o: {from: s, aggregate: {window: {tumbling: 2s}, compute: {n: count()}}}}
 sinks: {out: {from: o, topic: out}}`
 	for name, file := range map[string]string{"stateless": stateless, "windows": windows} {

@@ -22,9 +22,9 @@ const namesFile = `pipeline: p
 options: {state_partitions: 4, epoch_max: 10ms}
 sources:
   clicks: {topic: in, schema: {ad: int64, user: string, at: timestamp, page: string}, event_time: {field: at, out_of_order: 0s}}
-  ads: {topic: ads, schema: {ad: int64, title: string}, table: {key: ad}}
-  users: {topic: users, schema: {user: string, age: int64}, table: {key: user}}
-  sites: {topic: sites, schema: {page: string, site: string}, table: {key: page}}
+  ads: {topic: ads, schema: {ad: int64, title: string}, table: {key: ad}, event_time: {idle: 1s}}
+  users: {topic: users, schema: {user: string, age: int64}, table: {key: user}, event_time: {idle: 1s}}
+  sites: {topic: sites, schema: {page: string, site: string}, table: {key: page}, event_time: {idle: 1s}}
 operators:
   adults: {from: users, filter: age >= 18}
   titled: {from: {left: clicks, right: ads}, join: {on: ad}}
@@ -155,7 +155,7 @@ func TestTableThatOnlyAJoinStores(t *testing.T) {
 options: {state_partitions: 2, epoch_max: 10ms}
 sources:
   clicks: {topic: out, schema: {id: int64, at: timestamp}`+stream+`}
-  ads: {topic: in, schema: {id: int64, v: int64}, table: {key: id, history: true}}
+  ads: {topic: in, schema: {id: int64, v: int64}, table: {key: id, history: true}, event_time: {idle: 1s}}
 operators: {named: {from: {left: clicks, right: ads}, join: {on: id}}}
 sinks: {o: {from: named, topic: results}}
 `), dsl.Catalog{})

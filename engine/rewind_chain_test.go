@@ -550,8 +550,8 @@ func TestALookupWaitsForItsRewoundTable(t *testing.T) {
 // A rewind writes a table's sink again as a whole, and a record's timestamp is the time of its writing.
 func TestAJoinByTimeCannotGetAllVersionsAgain(t *testing.T) {
 	for _, test := range []struct{ operator, dating, want string }{
-		{"table: {key: shop}", ", event_time: at", "is set back without the times of its changes"},
-		{"filter: id > 0", "", "dates its table by the timestamps of records"},
+		{"table: {key: shop}", ", event_time: {field: at, idle: 1s}", "is set back without the times of its changes"},
+		{"filter: id > 0", ", event_time: {idle: 1s}", "dates its table by the timestamps of records"},
 	} {
 		t.Run(test.operator, func(t *testing.T) {
 			writer := chainedFile("price", ordersIn, "out: {from: orders, "+test.operator+"}", "out: {from: out, topic: ~-priced, key: shop}")

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// rewindPastMisdatedRow runs a file on topic clicks, and lets all quiet splits follow a misdated row. It then sets max_ahead,
+// rewindPastMisdatedRow runs a file on topic clicks, and lets all quiet splits follow a misdated row. It then limits max_ahead,
 // rewinds, runs the file again and calls resume. It does so for a rewind to the beginning and for one to a time.
 func rewindPastMisdatedRow(t *testing.T, file string, prepare func(s *site, dir string), resume func(s *site, dir string, w *worker)) {
 	for _, target := range []string{"earliest", "a time"} {
@@ -32,7 +32,7 @@ func rewindPastMisdatedRow(t *testing.T, file string, prepare func(s *site, dir 
 				time.Sleep(10 * time.Second)
 				s.must(w.stop())
 
-				guarded := strings.Replace(file, "idle: 1s", "idle: 1s, max_ahead: 1h", 1)
+				guarded := strings.Replace(file, "max_ahead: unlimited", "max_ahead: 1h", 1)
 				s.must(Rewind(t.Context(), s.options(guarded, Options{Dir: dir}), to, PauseInfo{}))
 				w = s.start(guarded, Options{Dir: dir})
 				time.Sleep(10 * time.Second)
@@ -46,7 +46,7 @@ const misdatedClicks = `pipeline: p
 on_error: drop
 sinks: {out: {from: o, topic: out}}
 sources:
-  clicks: {topic: clicks, schema: {k: int64, v: int64, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s, idle: 1s}}
+  clicks: {topic: clicks, schema: {k: int64, v: int64, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s, idle: 1s, on_silence: advance, max_ahead: unlimited}}
 `
 
 // All rows stayed late after the rewind that the warning had advised: an empty partition kept the misdated watermark.
@@ -67,8 +67,8 @@ func TestARewindSetsAnIdlePartitionBack(t *testing.T) {
 
 // The tables of a join had followed the misdated row too, so their later changes would have taken effect only at its time.
 func TestARewindSetsAJoinedTableBack(t *testing.T) {
-	const file = misdatedClicks + `  topic: {topic: versions, schema: {k: int64, v: int64, at: timestamp(ms)}, table: {key: k}, event_time: at}
-  file: {file: {path: versions.jsonl, follow: true}, schema: {k: int64, v: int64, at: timestamp(ms)}, table: {key: k}, event_time: at}
+	const file = misdatedClicks + `  topic: {topic: versions, schema: {k: int64, v: int64, at: timestamp(ms)}, table: {key: k}, event_time: {field: at, idle: 1s}}
+  file: {file: {path: versions.jsonl, follow: true}, schema: {k: int64, v: int64, at: timestamp(ms)}, table: {key: k}, event_time: {field: at, idle: 1s}}
 operators:
   first: {from: {left: clicks, right: topic}, join: {on: k, prefix: topic_}}
   second: {from: {left: first, right: file}, join: {on: k, prefix: file_}}
@@ -105,7 +105,7 @@ func TestARewindOfOldDataSetsAnIdlePartitionBack(t *testing.T) {
 		t.Run(fmt.Sprint("misdated before the time: ", misdatedFirst), func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
 				s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "clicks", Partitions: 2}))
-				waiting := strings.Replace(file, "idle: 1s", "idle: 1s, on_silence: wait", 1)
+				waiting := strings.Replace(file, "on_silence: advance", "on_silence: wait", 1)
 				w := s.start(waiting, Options{})
 				s.click("clicks", 0, 1, age)
 				if misdatedFirst {
@@ -121,7 +121,7 @@ func TestARewindOfOldDataSetsAnIdlePartitionBack(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				s.must(w.stop())
 
-				guarded := strings.Replace(waiting, "idle: 1s", "idle: 1s, max_ahead: 1h", 1)
+				guarded := strings.Replace(waiting, "max_ahead: unlimited", "max_ahead: 1h", 1)
 				s.must(Rewind(t.Context(), s.options(guarded, Options{State: &StatePolicy{AcceptGap: true}}), to, PauseInfo{}))
 				w = s.start(guarded, Options{})
 				time.Sleep(5 * time.Second)

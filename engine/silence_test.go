@@ -10,9 +10,9 @@ import (
 // trickleStart is the event time of addAt(0), at the start of a minute.
 var trickleStart = time.UnixMilli(1_700_000_040_000)
 
-// silentFile is a trickleFile whose source is idle after a second.
+// silentFile is a trickleFile whose source is idle after a second, and then follows the clock.
 func silentFile(operators string) string {
-	return strings.Replace(trickleFile("", "", operators), "out_of_order: 0s", "out_of_order: 0s, idle: 1s", 1)
+	return strings.Replace(trickleFile("", "", operators), "out_of_order: 0s", "out_of_order: 0s, idle: 1s, on_silence: advance", 1)
 }
 
 // After five minutes' pause upstream, 412 of 571 ordered rows were late: the watermark had followed the clock throughout.
@@ -131,7 +131,7 @@ func TestARewindEndsTheLossOfAPause(t *testing.T) {
 // With event times ahead of the clock, the warning advised a rewind to the future, which is refused.
 func TestLateRowsAheadOfTheClockAdviseAFullRewind(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		w := s.start(silentFile("o: {from: s, "+perMinute+"}"), Options{})
+		w := s.start(strings.Replace(silentFile("o: {from: s, "+perMinute+"}"), "idle:", "max_ahead: unlimited, idle:", 1), Options{})
 		s.click("in", 0, 1, time.Hour)
 		time.Sleep(90 * time.Second)
 		s.click("in", 0, 2, time.Hour-89*time.Second)

@@ -61,7 +61,7 @@ func (r *twinRun) write(from, to int) {
 func (r *twinRun) file(name, operators string) string {
 	file := "pipeline: " + name + "\nsources:\n"
 	for source, rest := range map[string]string{
-		"sales":  "schema: {at: timestamp, shop: string, amount: int64}, event_time: {field: at, out_of_order: 0s}",
+		"sales":  "schema: {at: timestamp, shop: string, amount: int64}, event_time: {field: at, out_of_order: 0s, max_ahead: unlimited}",
 		"visits": "schema: {id: int64, shop: string}",
 		"shops":  "schema: {shop: string, city: string}, table: shop",
 	} {

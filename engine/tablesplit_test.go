@@ -20,7 +20,7 @@ const asOfPipeline = `
 pipeline: asof
 sources:
   mem: {mem: {}, event_time: {field: at, out_of_order: 1s}}
-  users: {users: {}, event_time: {field: at, out_of_order: 0s}, table: {key: key%s}}
+  users: {users: {}, event_time: {field: at, out_of_order: 0s, idle: 1s}, table: {key: key%s}}
 operators:
   joined: {from: {left: mem, right: users}, join: {on: key, keep: left, prefix: user_}}
   short: {from: joined, map: {key: key, value: value, user: user_value}}

@@ -75,7 +75,7 @@ sinks: {out: {from: users, topic: users}}`
 
 func TestAJoinObeysTheIdleOfItsTable(t *testing.T) {
 	for settings, passes := range map[string]time.Duration{
-		"out_of_order: 0s": time.Second,
+		"idle: 1s":         time.Second,
 		"idle: 20s":        20 * time.Second,
 		"idle: never":      time.Hour,
 		"on_silence: wait": time.Hour,

@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/operators"
 )
 
-const tracedSchema = `schema: {k: string, n: int64, at: timestamp(s)}, event_time: {field: at, out_of_order: 5s}`
+const tracedSchema = `schema: {k: string, n: int64, at: timestamp(s)}, event_time: {field: at, out_of_order: 5s, on_silence: advance}`
 
 // tracedRuns holds the input of two runs. In the expected output, "a3" stands for a record with the
 // key a and the trace 3, and "a-" for one without a trace. A row's trace is its n.

@@ -67,7 +67,7 @@ var sampleSources = map[string]string{
 	"readings": "schema: {device: string, status: string}",
 	"orders":   "schema: {id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}",
 	"payments": "schema: {order_id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}",
-	"users":    "schema: {id: string, name: string}, table: {key: id}",
+	"users":    "schema: {id: string, name: string}, table: {key: id}, event_time: {idle: 1s}",
 	"guests":   "schema: {id: string, name: string}, table: {key: id}",
 	"carts":    "schema: {cart: int64, user: string}, table: {key: cart}",
 }

@@ -251,6 +251,9 @@ type Timing struct {
 	Grid string
 	// Gap, unless 0, is the time without rows that ends a session.
 	Gap int64
+	// ReportsSilence is set if the operator emits results because rows have not come, as a timeout does. Its endless sources
+	// must then state `on_silence`.
+	ReportsSilence bool
 
 	// FormerLayout, unless empty, is a StateLayout whose windows lie on another grid, and which
 	// Plan.ReadsLayout accepts. Before any instance is created, the engine calls KeepFormer with the latest event

@@ -32,7 +32,7 @@ sources:
   places:
     topic: places
     schema: {id: string, number: int64, at: timestamp}
-    event_time: {field: at, out_of_order: 0s}
+    event_time: {field: at, out_of_order: 0s, idle: 1s}
     table: {key: id, history: true}
 operators:
   minutes: {from: readings, aggregate: {by: [sensor], window: {tumbling: 1m, lateness: 0s}, compute: {n: count()}}}

@@ -132,6 +132,7 @@ sources:
     postgres: {url: %[1]q, table: ads}
     schema: {id: int64, price: int64%[2]s}
     table: {key: id}
+    event_time: {idle: 1s}
 operators:
   priced: {from: {left: clicks, right: ads}, join: {on: id}}
 sinks:

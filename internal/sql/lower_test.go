@@ -33,7 +33,7 @@ const topics = `
   clicks: {topic: clicks, schema: {user: int64, price: int64, at: timestamp, sent: timestamp}, event_time: {field: at, out_of_order: 0s}}
   views: {topic: views, schema: {user: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   events: {topic: events, schema: {meta: {kind: string, at: timestamp}}, event_time: {field: meta.at, out_of_order: 0s}}
-  users: {topic: users, schema: {id: int64, city: string, born: timestamp}, table: id}`
+  users: {topic: users, schema: {id: int64, city: string, born: timestamp}, table: id, event_time: {idle: 1s}}`
 
 const indent = "      "
 

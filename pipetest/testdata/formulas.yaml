@@ -3,7 +3,7 @@ sources:
   trades:
     topic: trades
     schema: {sym: string, at: timestamp, price: decimal(2), qty: int64}
-    event_time: {field: at, out_of_order: 0s}
+    event_time: {field: at, out_of_order: 0s, on_silence: wait}
   orders:
     topic: orders
     record: {id: int(key)}

@@ -4,7 +4,7 @@ sources:
   cents: {topic: cents, schema: {x: decimal(2), c: string}, table: {key: x}}
   fine: {topic: fine, schema: {x: decimal(4), f: string}, table: {key: x}}
   floats: {topic: floats, schema: {x: float64, d: string}, table: {key: x}}
-  sizes: {topic: sizes, schema: {x: int64, name: string}, table: {key: x}}
+  sizes: {topic: sizes, schema: {x: int64, name: string}, table: {key: x}, event_time: {idle: 1s}}
   sales: {topic: sales, schema: {x: decimal(2), at: timestamp(s)}, event_time: {field: at, out_of_order: 0s}}
 operators:
   scales: {from: {left: cents, right: fine}, join: {on: x, keep: left}}

@@ -1,7 +1,7 @@
 pipeline: quiet
 sources:
   clicks: {topic: clicks, schema: {user: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
-  users: {topic: users, schema: {user: string, name: string, since: timestamp}, event_time: since, table: {key: user}}
+  users: {topic: users, schema: {user: string, name: string, since: timestamp}, event_time: {field: since, idle: 1s}, table: {key: user}}
   orders: {topic: orders, schema: {id: int64, user: string, at: timestamp}, event_time: at, table: {key: id}}
 operators:
   named_clicks: {from: {left: clicks, right: users}, join: {on: user}}

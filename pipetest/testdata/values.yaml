@@ -3,7 +3,7 @@ pipeline: values
 sources:
   sales:
     topic: sales
-    event_time: {field: at, out_of_order: 0s}
+    event_time: {field: at, out_of_order: 0s, on_silence: wait}
     schema:
       at: timestamp
       shop: string

@@ -1,7 +1,7 @@
 # A backlog of sales was priced at the newest rate, because the rates at the first start counted as a snapshot.
 pipeline: versions
 sources:
-  rates: {topic: rates, record: {currency: key}, schema: {rate: int64, at: timestamp}, event_time: at, table: {key: currency}}
+  rates: {topic: rates, record: {currency: key}, schema: {rate: int64, at: timestamp}, event_time: {field: at, idle: 1s}, table: {key: currency}}
   sales: {topic: sales, schema: {id: int64, currency: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
   priced:

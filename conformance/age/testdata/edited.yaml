@@ -6,7 +6,7 @@ sources:
   orders:
     topic: orders
     schema: {amount: int64, at: timestamp}
-    event_time: {field: at, out_of_order: 0s, idle: never}
+    event_time: {field: at, out_of_order: 0s, idle: never, max_ahead: unlimited} # a record is dated at the start of its day
 operators:
   daily:
     from: orders

@@ -5,7 +5,7 @@ sources:
   lines:
     file: {path: logs/*.jsonl, follow: true}
     schema: {at: timestamp}
-    event_time: {field: at, out_of_order: 0s, idle: 4s}
+    event_time: {field: at, out_of_order: 0s, idle: 4s, on_silence: advance}
 operators:
   daily: {from: lines, aggregate: {window: {tumbling: 1d}, compute: {orders: count()}}}
 sinks:

@@ -5,7 +5,7 @@ sources:
   orders:
     topic: orders
     schema: {id: int64, item: int64, amount: int64, at: timestamp}
-    event_time: {field: at, out_of_order: 0s, idle: never}
+    event_time: {field: at, out_of_order: 0s, idle: never, max_ahead: unlimited} # a record is dated at the start of its day
 operators:
   once: {from: orders, dedup: {by: [id], within: 2d, emit: on_arrival}}
   daily: {from: once, aggregate: {window: {tumbling: 1d}, compute: {orders: count(), revenue: sum(amount)}}}

@@ -4,7 +4,7 @@ sources:
   orders:
     file: orders.jsonl
     schema: {shop: string, amount: decimal(2), at: timestamp}
-    event_time: {field: at, out_of_order: 10s}
+    event_time: {field: at, out_of_order: 10s, max_ahead: unlimited}
 operators:
   hourly:
     from: orders

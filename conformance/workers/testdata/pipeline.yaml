@@ -10,7 +10,7 @@ sources:
   places:
     topic: places
     schema: {id: string, number: int64, at: timestamp}
-    event_time: {field: at, out_of_order: 0s}
+    event_time: {field: at, out_of_order: 0s, idle: 1s}
     table: {key: id, history: true}
   owners:
     topic: owners

@@ -53,11 +53,27 @@ func describeNode(w io.Writer, n *dsl.Node) {
 		describeValue(w, k)
 	}
 	describeRecord(w, n)
-	if n.EventTime != nil && n.EventTime.Waits {
-		io.WriteString(w, "waits\n")
-	}
+	describeWaits(w, n)
 	if n.Op != nil {
 		describeNotes(w, n.Op.Notes, "")
+	}
+}
+
+// describeWaits writes what moves a source's watermark besides ordinary rows. It writes nothing for `on_silence: advance`,
+// so that a worker of a release whose default that was has the same version.
+func describeWaits(w io.Writer, n *dsl.Node) {
+	t := n.EventTime
+	switch {
+	case t == nil && n.TableWait != nil:
+		fmt.Fprintf(w, "table waits %d %t\n", n.TableWait.Idle, n.TableWait.Waits)
+	case t == nil:
+	case t.StatesWait():
+		io.WriteString(w, "waits\n")
+	case t.Waits:
+		io.WriteString(w, "waits by default\n")
+	}
+	if t != nil && t.DatedAhead {
+		io.WriteString(w, "dated ahead\n")
 	}
 }
 

@@ -65,6 +65,7 @@ func (t *Script) copyGraph(of *dsl.Graph, sink func(*dsl.Node) connectors.AfterC
 			if n.EventTime != nil {
 				times := *n.EventTime
 				times.Idle, times.MaxAhead = 0, 0
+				times.DatedAhead = true // a test must not depend on the clock
 				n.EventTime = &times
 			}
 			spread := partitions

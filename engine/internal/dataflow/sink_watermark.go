@@ -108,7 +108,7 @@ func (w *sinkWatermark) begin(env *Env, writer sinkwatermark.Writer) {
 func (w *sinkWatermark) isTable() bool { return w.template.Order.Flags&sinkwatermark.Table != 0 }
 
 // nextHeader is the connector.NextHeader of one chain. A reader can derive the watermark from rows that are in order, so a
-// plain copy writes no header and leaves its records as they are. But with on_silence: wait, readers also need the watermark of
+// plain copy writes no header and leaves its records as they are. But with a stated on_silence: wait, readers also need the watermark of
 // the rows that the pipeline drops.
 func (w *sinkWatermark) nextHeader(in *sinkInput, apart bool) (sinkwatermark.HeaderValue, bool) {
 	header := w.template
@@ -116,7 +116,7 @@ func (w *sinkWatermark) nextHeader(in *sinkInput, apart bool) (sinkwatermark.Hea
 	if in.unshuffled {
 		header.Order.Flags |= sinkwatermark.Unshuffled
 		header.Order.Disorder = in.chain.disorder.load()
-		if header.Order.Disorder == 0 && !in.chain.head.EventTime.Waits && header.Rewind == 0 {
+		if header.Order.Disorder == 0 && !in.chain.head.EventTime.StatesWait() && header.Rewind == 0 {
 			return header, false
 		}
 	} else {

@@ -90,7 +90,7 @@ type splitTask struct {
 	releasable atomic.Bool // downstream tasks need not wait for it once it has ended
 }
 
-// setReader makes the task read a split. A second reader that max_ahead opens for the split lives until ctx ends.
+// setReader makes the task read a split. A second reader that looks ahead in the split lives until ctx ends.
 func (s *splitTask) setReader(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
 	s.split, s.reader = split, reader
 	s.originals, _ = reader.(connectors.OriginalReader)
@@ -345,6 +345,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		s.time.RecordRead(time.Now())
 		s.timeIndex.add(b, s.time.NewestRow())
 		s.publishDisorder(newestFast)
+		s.warnOfRowsAhead()
 		if s.time.IsTable() {
 			s.chain.setTableTime(s.time.Watermark(), s.time.InSnapshot())
 		}

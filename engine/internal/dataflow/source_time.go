@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -33,7 +34,7 @@ type timeAssigner struct {
 	headers []sinkwatermark.Batch // the watermark headers of the present read
 
 	times   []int64 // the event time of each row
-	reached []int64 // how far each row takes the split, if max_ahead is set
+	reached []int64 // how far a row takes the split; set only for rows that are not ordinary
 	before  []int64 // the split's watermark before each row
 	timed   []int32 // rows that have an event time
 	kept    []int32 // the rows of timed that are not too far ahead
@@ -80,29 +81,62 @@ func (e *timeAssigner) assign(ctx context.Context, b *columnar.Batch, rd *connec
 	out := *b
 	out.EventTime, out.Before = e.times, e.before[:b.Rows]
 	e.fillColumn(&out)
-	if e.node.EventTime.MaxAhead == 0 && len(e.timed) == b.Rows {
-		split.Observe(e.rows(&out, e.times, 0, b.Rows, split))
-		return &out, nil
-	}
-	e.kept = e.kept[:0]
-	e.reached = slices.Grow(e.reached[:0], b.Rows)[:b.Rows]
+	return e.observe(ctx, &out, rd, split, func(row int32, cause error) { fails.row(e.node, b, row, cause) })
+}
+
+// observe moves the split's watermark over the timed rows of b, and returns those that do not violate max_ahead. It passes
+// each run of ordinary rows at once, and judges only the rows between those runs one by one.
+func (e *timeAssigner) observe(ctx context.Context, b *columnar.Batch, rd *connectors.Read, split *eventtime.Split, failed func(row int32, cause error)) (*columnar.Batch, error) {
 	e.beginBatch()
-	for n, i := range e.timed {
-		cause, err := e.checkMaxAhead(ctx, n, rd, split)
+	e.kept = e.kept[:0]
+	adjacent := 0 // timed[n:adjacent] are neighbours in b
+	for n := 0; n < len(e.timed); {
+		if n >= adjacent {
+			adjacent = n + adjacentRows(e.timed[n:])
+		}
+		i := int(e.timed[n])
+		if run := e.passOrdinary(i, i+adjacent-n, rd, split); run > 0 {
+			split.Observe(e.rows(b, e.times, i, i+run, split))
+			if run == b.Rows {
+				return b, nil
+			}
+			e.kept = append(e.kept, e.timed[n:n+run]...)
+			n += run
+			continue
+		}
+		cause, err := e.observeDoubtful(ctx, b, n, rd, split)
 		if err != nil {
 			return nil, err
 		}
 		if cause != nil {
-			fails.row(e.node, b, i, cause)
-			continue
+			failed(e.timed[n], cause)
+		} else {
+			e.kept = append(e.kept, e.timed[n])
 		}
-		if e.reached[i], err = e.reach(ctx, n, rd, split); err != nil {
-			return nil, err
-		}
-		split.Observe(e.rows(&out, e.reached, int(i), int(i)+1, split))
-		e.kept = append(e.kept, i)
+		n++
 	}
-	return out.Select(e.kept), nil
+	if len(e.kept) == b.Rows {
+		return b, nil
+	}
+	return b.Select(e.kept), nil
+}
+
+// adjacentRows returns how many of the first rows follow each other without a gap. rows is ascending, and not empty.
+func adjacentRows(rows []int32) int {
+	return sort.Search(len(rows), func(n int) bool { return int(rows[n]-rows[0]) > n })
+}
+
+// observeDoubtful moves the split's watermark over the row timed[n], unless it returns a cause for that row to fail.
+func (e *timeAssigner) observeDoubtful(ctx context.Context, b *columnar.Batch, n int, rd *connectors.Read, split *eventtime.Split) (cause, err error) {
+	if cause, err := e.checkMaxAhead(ctx, n, rd, split); cause != nil || err != nil {
+		return cause, err
+	}
+	i := int(e.timed[n])
+	e.reached = slices.Grow(e.reached[:0], b.Rows)[:b.Rows]
+	if e.reached[i], err = e.reach(ctx, n, rd, split); err == nil {
+		split.Observe(e.rows(b, e.reached, i, i+1, split))
+	}
+	return nil, err
 }
 
 // loadHeaders fetches the watermark headers of the reader's last read.

@@ -69,7 +69,7 @@ func (c *upstreamChecks) checkVersions(header sinkwatermark.HeaderValue) error {
 	}
 	text := fmt.Sprintf("pipeline %s has written only the last of several versions of a key, so rows can be joined with an older one; "+
 		"give its sources on_silence: wait, and let only topic sinks read that table, with no filter between", header.Pipeline)
-	if s.node.EventTime.Waits && !c.env.AcceptGap {
+	if s.node.EventTime.StatesWait() && !c.env.AcceptGap {
 		return fmt.Errorf("%s. Then run this pipeline once with --accept-gap, which passes what is written already. "+
 			"To accept such joins for good, replace on_silence: wait by idle in this source", text)
 	}

@@ -17,8 +17,7 @@ import (
 // awaitsTable reports whether a source is a table whose event_time states how long a join by time must wait for its changes,
 // with `on_silence: wait` or idle. eventtime's split_table.go has the rules for the watermark of a table.
 func awaitsTable(p *plan.Plan, n *dsl.Node) bool {
-	t := n.EventTime
-	return p.Tables[n] && t != nil && (t.Waits || t.IdleStated) && p.JoinsByTime(n)
+	return p.Tables[n] && n.TableWait != nil && p.JoinsByTime(n)
 }
 
 // A stream-table join treats watermarks specially. It ignores the senders of a lookup's table and

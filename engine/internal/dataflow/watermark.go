@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -38,12 +39,16 @@ type splitTime struct {
 // timeSettings describes a source to package eventtime.
 func timeSettings(p *plan.Plan, n *dsl.Node) eventtime.Settings {
 	s := eventtime.Settings{
-		Name: n.Name, Bounded: n.Source.Bounded, Changes: n.Table != nil, Joined: p.Tables[n], History: n.History, Awaited: awaitsTable(p, n),
+		Name: n.Name, Bounded: n.Source.Bounded, Changes: p.IsTableSource(n), Joined: p.Tables[n], History: n.History, Awaited: awaitsTable(p, n),
 	}
 	if t := n.EventTime; t != nil {
 		s.OutOfOrder, s.MaxAhead = t.OutOfOrder, t.MaxAhead
-		s.Idle, s.Waits = t.Idle, t.Waits
-		s.Column = sinkwatermark.ColumnOf(t.Field)
+		s.Idle, s.Waits, s.StatesWait = t.Idle, t.Waits, t.StatesWait()
+		s.DatedAhead, s.Column = t.DatedAhead, sinkwatermark.ColumnOf(t.Field)
+	}
+	if s.Joined { // the defaults of a stream would make a quiet table hold its join for ever
+		stated := cmp.Or(n.TableWait, &dsl.TableWait{})
+		s.Idle, s.Waits = stated.Idle, stated.Waits
 	}
 	return s
 }

@@ -34,6 +34,13 @@ func (s *splitTask) reportWatermarkStatus(acks *Acks) {
 	acks.WatermarkStatus.Add(s.node.Name, status)
 }
 
+// warnOfRowsAhead follows a read. It logs once that the source's rows are dated ahead, if results wait for its watermark.
+func (s *splitTask) warnOfRowsAhead() {
+	if s.time.EndsAhead() && s.time.Progress() != nil {
+		s.warn(s.node.Name, "a row is dated ahead of its record or of the present. Such rows count, but close no result: "+monitor.AheadFix)
+	}
+}
+
 // behindSince returns the time at which the task's backlog begins, or the zero time if it has no backlog.
 func (s *splitTask) behindSince() time.Time {
 	since := time.UnixMicro(max(s.asOf.at.Load(), s.asOf.began))

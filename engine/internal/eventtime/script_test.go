@@ -195,7 +195,8 @@ func (w *world) addSource(name string, args []string) {
 	}
 	settings := Settings{
 		Name: name, OutOfOrder: w.duration(o["out_of_order"]), Idle: w.duration(o["idle"]), MaxAhead: w.duration(o["max_ahead"]),
-		Waits: o["on_silence"] == "wait", Bounded: has("bounded"), Column: sinkwatermark.ColumnOf("at"),
+		Waits: o["on_silence"] == "wait" || o["on_silence"] == "default", StatesWait: o["on_silence"] == "wait",
+		DatedAhead: has("dated_ahead"), Bounded: has("bounded"), Column: sinkwatermark.ColumnOf("at"),
 		Changes: has("table"), Joined: has("table"), History: has("history"), Awaited: has("table") && (has("idle") || has("on_silence")),
 	}
 	w.settings = append(w.settings, settings)
@@ -243,7 +244,7 @@ func (w *world) read(s *testSplit, args []string) (outcome []string) {
 		if timestamp, has := o["timestamp"]; has {
 			row.Timestamp, row.HasTimestamp = w.time(timestamp), true
 		}
-		following := func(time.Duration) ([]int64, error) { return times[i+1:], nil }
+		following := func(int, time.Duration) (LaterRows, error) { return LaterRows{EventTimes: times[i+1:]}, nil }
 		rows.Offsets = []int64{int64(s.position)}
 		s.position++
 		if cause, _ := s.CheckAhead(row, w.now.UnixMicro(), following); cause != nil {

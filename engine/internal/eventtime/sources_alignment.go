@@ -117,8 +117,23 @@ func (g *group) measure(m Memory, limit int64) {
 	grown := expected-g.baseline > (limit-g.baseline)/2
 	full, unended := grown || expected > limit/4*3, g.leastUnended()
 	g.stalled = leastOf(g.tracked, func(p *Progress) bool {
-		return grown && p.source.idle > 0 && (p.state == Quiet || p.state == Idle) || full && p.state == Ended && p.watermark < unended
+		return grown && p.followsSoon() || full && p.state == Ended && p.watermark < min(unended, p.source.followLimit())
 	})
+}
+
+// followsSoon reports whether a split has caught up, and will follow the splits that wait for it. With on_silence: wait, an
+// idle split trails the others by event_time.idle, so waiting for it would cost that time again and again.
+func (p *Progress) followsSoon() bool {
+	s := p.source
+	return s.idle > 0 && p.watermark < s.followLimit() && (p.state == Quiet || p.state == Idle && !s.waits)
+}
+
+// followLimit returns how far the source's splits may follow others. With on_silence: wait they never pass the source's own rows.
+func (s *source) followLimit() int64 {
+	if s.waits {
+		return s.highest
+	}
+	return columnar.MaxTime
 }
 
 // limitsSkew reports whether options.max_skew makes other splits wait for this split.
@@ -143,7 +158,7 @@ func (all *Sources) isAhead(p *Progress, pressure bool) bool {
 //
 // Such a split holds windows open, because its file may grow before the next run. If memory is short it follows the splits
 // that are still being read or, once all have ended, the splits that had new rows. Rows that are later appended behind that
-// watermark are late.
+// watermark are late, so with on_silence: wait it does not pass the rows of its own source.
 func (all *Sources) EndedTarget(p *Progress, m Memory) (target Target) {
 	if p == nil || m.Used <= all.limit(m)/2 || p.state != Ended {
 		return target
@@ -154,7 +169,7 @@ func (all *Sources) EndedTarget(p *Progress, m Memory) (target Target) {
 			least = leastOf(g.tracked, func(p *Progress) bool { return !p.table && p.lead != columnar.MaxTime })
 		}
 		if least != columnar.MaxTime {
-			target = target.higher(Target{least, MemoryPressure})
+			target = target.higher(Target{min(least, p.source.followLimit()), MemoryPressure})
 		}
 	}
 	return target

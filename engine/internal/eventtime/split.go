@@ -13,7 +13,9 @@ type Settings struct {
 	OutOfOrder time.Duration
 	Idle       time.Duration // 0 for never
 	MaxAhead   time.Duration // 0 for no limit
-	Waits      bool          // on_silence: wait
+	DatedAhead bool          // max_ahead: unlimited, which switches Split.Reach off
+	Waits      bool          // on_silence: wait, stated or by default
+	StatesWait bool
 	Bounded    bool
 	Column     sinkwatermark.Column // of the event time; 0 if that is an expression
 

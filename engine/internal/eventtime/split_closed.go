@@ -11,22 +11,25 @@ import (
 type Closed struct {
 	watermarkState
 	quietSince time.Time
+	fast       fastRows
 }
 
 // NewClosed returns a file that continues from a committed watermark, and has had no rows for some time.
 func NewClosed(committed int64, quiet time.Duration, now time.Time) Closed {
-	return Closed{watermarkState{watermark: fromCommitted(committed), reason: Restored}, now.Add(-quiet)}
+	return Closed{watermarkState: watermarkState{watermark: fromCommitted(committed), reason: Restored}, quietSince: now.Add(-quiet)}
 }
 
 // Open makes the split continue with a file.
 func (s *Split) Open(c Closed, now time.Time) {
 	s.watermarkState = c.watermarkState
 	s.idleness = idleness{idleAfter: s.idleAfter, quiet: c.Quiet(now)}
-	s.maxEvent, s.fast = columnar.MinTime, fastRows{}
+	s.maxEvent, s.fast = columnar.MinTime, c.fast
 }
 
 // Save returns the state of the open file.
-func (s *Split) Save(now time.Time) Closed { return Closed{s.watermarkState, now.Add(-s.quiet)} }
+func (s *Split) Save(now time.Time) Closed {
+	return Closed{s.watermarkState, now.Add(-s.quiet), s.fast}
+}
 
 // ArrivalTarget returns the time of arrival that the split has reached, which its closed files follow.
 func (s *Split) ArrivalTarget() Target { return Target{s.watermark, Arrival} }

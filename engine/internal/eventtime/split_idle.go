@@ -69,7 +69,11 @@ func (all *Sources) EndRead(s *Split, r Read, now time.Time) (requests Requests)
 		if s.table.waits && s.isIdleTable(now) && p != nil {
 			s.followAtOnce(now, ownSource)
 		}
-	case !s.idle || p == nil || r.OthersWait:
+	case p == nil || r.OthersWait:
+	case !s.idle:
+		if r.AtEnd && s.hasOnlyFastRows(now) { // such rows keep it from becoming idle, and must not hold the other splits
+			s.followAtOnce(now, ownSource)
+		}
 	case s.WaitsForUpstream(): // if its time column is not the writer's, the upstream watermark may never reach its rows
 		s.followAtOnce(now, ownSource)
 	case s.settings.Waits:

@@ -25,9 +25,12 @@ const (
 	aloneFor = 10 * farAhead
 	// doubtedJump is the least jump of rule 4 of Reach. A smaller jump looks like a pause and a few delayed rows.
 	doubtedJump = 60 * farAhead
+	// strayJump is the least jump of rule 5 of Reach, and strayRows is how many following rows decide about it.
+	strayJump = 12 * liveJump
+	strayRows = 16
 )
 
-// Row is a row of a source with max_ahead.
+// Row is a row that is not ordinary; see Split.PassOrdinary.
 type Row struct {
 	EventTime    int64
 	Timestamp    int64 // of its record
@@ -36,9 +39,57 @@ type Row struct {
 	HasHeaders   bool // see Split.HasHeaders
 }
 
-// Following returns the event times of the rows after a row: misdated.Following of them, or all that the split has. If
+// LaterRows is the rows that follow a row. Timestamps is empty if their records have none.
+type LaterRows struct{ EventTimes, Timestamps []int64 }
+
+// Following returns the rows after a row: at least count of them, or all that the split has. If
 // patience is not 0, it awaits more rows until the row's read is that old. Only a jump in event time causes a call.
-type Following func(patience time.Duration) ([]int64, error)
+type Following func(count int, patience time.Duration) (LaterRows, error)
+
+// PassOrdinary returns how many of the first rows are ordinary: neither ahead of their records or of the present, nor a jump.
+// It stands for CheckAhead and Reach of those rows, which would accept them and return their event times. The caller must
+// Observe them next. timestamps is nil if the records have none.
+func (s *Split) PassOrdinary(eventTimes, timestamps []int64, hasHeaders bool, now int64) int {
+	maxAhead := s.settings.MaxAhead.Microseconds()
+	if maxAhead == 0 && s.trustsRows() {
+		return len(eventTimes)
+	}
+	if maxAhead == 0 && hasHeaders {
+		timestamps = nil
+	}
+	limits := ordinary{now: now, jump: strayJump, ahead: timestampStep - 1, unset: unsetUpTo(now)}
+	if timestamps != nil {
+		limits.jump = doubtedJump
+	}
+	if maxAhead > 0 {
+		limits = ordinary{now: now, jump: min(limits.jump, maxAhead), ahead: min(limits.ahead, maxAhead), unset: columnar.MinTime}
+	}
+	n := limits.count(eventTimes, timestamps, min(s.MaxEventTime(), now))
+	if n > 0 {
+		s.fast.Since = 0
+	}
+	return n
+}
+
+// ordinary has the limits of an ordinary row's event time.
+type ordinary struct {
+	now   int64
+	jump  int64 // beyond the earlier rows
+	ahead int64 // of its record's timestamp
+	unset int64 // up to this timestamp, ahead does not apply
+}
+
+// count returns the index of the first row that exceeds a limit. top is the highest earlier event time. It is at most now,
+// so no sum overflows.
+func (o ordinary) count(eventTimes, timestamps []int64, top int64) int {
+	for i, t := range eventTimes {
+		if t > top+o.jump || t > o.now || i < len(timestamps) && t > timestamps[i]+o.ahead && timestamps[i] > o.unset {
+			return i
+		}
+		top = max(top, t)
+	}
+	return len(eventTimes)
+}
 
 // CheckAhead returns a cause if a row violates max_ahead. An error comes from following.
 //
@@ -73,8 +124,8 @@ func (s *Split) CheckAhead(r Row, now int64, following Following) (cause, err er
 	if t > Add(now, ahead) {
 		return tooFar(t, now, "the present"), nil
 	}
-	later, err := following(patience)
-	if back, is := misdated.Judge(Sub(t, jump), later); is && err == nil {
+	later, err := following(misdated.Following, patience)
+	if back, is := misdated.Judge(Sub(t, jump), later.EventTimes); is && err == nil {
 		return tooFar(t, back, "that of a later row"), nil
 	}
 	return nil, err
@@ -86,46 +137,90 @@ func tooFar(t, other int64, what string) error {
 
 // Reach returns the event time to which a row that has passed CheckAhead takes the split, or MinTime.
 //
-// No event happens after its record is written. So a row that is ahead of its record's timestamp comes from a fast
-// clock. Within max_ahead it counts, but it must not make the rows of other clocks late:
+// No event happens after its record is written. So a row that is ahead of its record's timestamp, or without one of the
+// present, comes from a fast clock. It counts, but it must not make the rows of other clocks late:
 //
 //  1. No row takes its split further than its record's timestamp.
 //  2. A row that is far ahead does not move the split. Even its timestamp could pass other rows, if those are delivered late.
-//  3. Rule 2 ends once the split has had only such rows for aloneFor. Otherwise it would hold every window open.
-//  4. A producer with a fast clock dates the record too. Such a timestamp jumps, and the rows that follow are far
-//     behind it. While those rows have yet to be written, the present stands in for them.
-//
-// A table's change is exempt, since it can be dated ahead on purpose.
+//  3. Rule 2 ends once the split has had only such rows for aloneFor. Otherwise a clock that is slightly fast would hold every
+//     window open. With on_silence: wait it never ends for a row that is ahead by over doubtedJump: the other clocks' rows may
+//     only have paused.
+//  4. A producer with a fast clock dates the record too. Such a timestamp is ahead of the present. In a backlog it jumps, and
+//     the timestamps that follow are far behind it.
+//  5. In old data a wrong date can lie in the past. So a row does not move the split if it jumps by strayJump, and most of
+//     the next strayRows rows fall back.
 func (s *Split) Reach(r Row, now int64, following Following) (int64, error) {
-	if s.settings.MaxAhead == 0 || !r.HasTimestamp || s.settings.Changes {
+	if s.trustsRows() {
 		return r.EventTime, nil
 	}
 	written, err := s.writtenAt(r, now, following)
-	return s.fast.reach(r.EventTime, written), err
+	if err != nil {
+		return columnar.MinTime, err
+	}
+	reached := s.fast.reach(r.EventTime, written, s.settings.Waits)
+	if reached == columnar.MinTime || r.HasHeaders {
+		return reached, nil
+	}
+	stray, err := s.isStray(reached, following)
+	if stray {
+		s.fast.Newest = max(s.fast.Newest, r.EventTime)
+		return columnar.MinTime, nil
+	}
+	return reached, err
 }
+
+// trustsRows reports whether the split's rows can be dated ahead on purpose, as in a simulation or a table of future prices.
+func (s *Split) trustsRows() bool { return s.settings.DatedAhead || s.settings.Changes }
 
 // writtenAt returns the timestamp of a row's record, or by rule 4 a better guess of when that record was written.
 func (s *Split) writtenAt(r Row, now int64, following Following) (int64, error) {
-	floor := Sub(min(r.EventTime, r.Timestamp), max(doubtedJump, s.outOfOrder))
-	isOld := r.EventTime < r.Timestamp-doubtedJump
-	if floor <= s.MaxEventTime() || isOld || r.HasHeaders { // an upstream pipeline has checked its rows, and shuffles them
+	dated := min(r.EventTime, r.Timestamp)
+	switch {
+	case !r.HasTimestamp || r.Timestamp <= unsetUpTo(now) || dated > now+farAhead:
+		return now, nil
+	case r.HasHeaders: // an upstream pipeline dates its records by event time, which can be another column. It also shuffles them.
+		return max(r.Timestamp, now), nil
+	}
+	floor := Sub(dated, max(doubtedJump, s.outOfOrder))
+	if isOld := r.EventTime < r.Timestamp-doubtedJump; isOld || floor <= s.MaxEventTime() {
 		return r.Timestamp, nil
 	}
-	if now < floor {
-		return now, nil
-	}
-	later, err := following(0)
-	if back, is := misdated.Judge(floor, later); is {
+	later, err := following(misdated.Following, 0)
+	if back, is := misdated.Judge(floor, later.Timestamps); is {
 		return back, err
 	}
 	return r.Timestamp, err
 }
 
-// fastRows is what a split remembers of the rows from fast clocks. It is committed with the position, so a replay agrees.
+// unsetUpTo returns the highest timestamp that says nothing of when a record was written. Kafka has -1 for none, and some
+// producers write 0, or seconds in place of milliseconds.
+func unsetUpTo(now int64) int64 { return now / 500 }
+
+// isStray applies rule 5 of Reach to an event time.
+func (s *Split) isStray(t int64, following Following) (bool, error) {
+	floor, top := Sub(t, strayJump), s.MaxEventTime()
+	if floor <= top {
+		return false, nil
+	}
+	count := strayRows
+	if top == columnar.MinTime { // every small file would be opened twice
+		count = 0
+	}
+	later, err := following(count, 0)
+	back := 0
+	for _, other := range later.EventTimes[:min(len(later.EventTimes), strayRows)] {
+		if other < floor {
+			back++
+		}
+	}
+	return 2*back > strayRows, err
+}
+
+// fastRows is what a split remembers of the rows from fast clocks. A topic's is committed with the position, so a replay agrees.
 type fastRows sinkwatermark.Ahead
 
 // reach applies rules 1 to 3 of Split.Reach. written is when the row's record was written.
-func (f *fastRows) reach(t, written int64) int64 {
+func (f *fastRows) reach(t, written int64, waits bool) int64 {
 	if t < written+timestampStep {
 		f.Since = 0
 		return t
@@ -137,10 +232,25 @@ func (f *fastRows) reach(t, written int64) int64 {
 		return written
 	case f.Since == 0:
 		f.Since = written
-	case written-f.Since >= aloneFor:
+	case written-f.Since >= aloneFor && (!waits || t <= written+doubtedJump):
 		return written
 	}
 	return columnar.MinTime
+}
+
+func (f fastRows) status(id string, disorder int64) AheadStatus {
+	if f.Since == 0 {
+		return AheadStatus{}
+	}
+	return AheadStatus{id, Sub(f.Newest, disorder), Time(f.Since)}
+}
+
+// EndsAhead reports whether the split's last row was far ahead.
+func (s *Split) EndsAhead() bool { return s.fast.Since != 0 }
+
+// hasOnlyFastRows reports whether all rows that were written within event_time.idle are far ahead. The split must have caught up.
+func (s *Split) hasOnlyFastRows(now time.Time) bool {
+	return s.EndsAhead() && s.idleAfter > 0 && now.UnixMicro()-s.fast.Since >= s.idleAfter.Microseconds()
 }
 
 // NewestFastRow returns the highest event time of a row from a fast clock, or MinTime.

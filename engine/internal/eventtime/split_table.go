@@ -10,16 +10,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// tableQuiet is how long the split of a table must be quiet, by default, before it follows the streams.
-const tableQuiet = time.Second
-
 // table has the rules for a split that a temporal join reads as table changes. The join needs the table up to each
 // stream row's time, but a table can be quiet for months. Hence:
 //
 //  1. While changes arrive, the watermark is the time of the last change.
-//  2. After event_time.idle without changes, by default tableQuiet, it follows the lowest watermark of the joined
-//     streams. It ignores other tables, since two quiet tables would wait for each other. With on_silence: wait it
-//     follows only the other splits of its source, as a stream does.
+//  2. After event_time.idle without changes, it follows the lowest watermark of the joined streams. It ignores other
+//     tables, since two quiet tables would wait for each other. With on_silence: wait it follows only the other splits
+//     of its source, as a stream does. A table that cannot be behind states neither, and follows once it has caught up.
 //  3. A change older than the watermark takes effect at the watermark. So no change is late, and no emitted row has to
 //     be retracted.
 //  4. Unless the table has its history, no watermark is sent before the initial snapshot is read. Snapshot rows are
@@ -35,9 +32,12 @@ type table struct {
 }
 
 func newTable(settings Settings, committed int64) *table {
-	t := &table{snapshot: !settings.History && committed < operators.SinceEver, idleAfter: tableQuiet}
-	if settings.Awaited {
+	t := &table{snapshot: !settings.History && committed < operators.SinceEver}
+	switch {
+	case settings.Awaited:
 		t.idleAfter, t.waits = cmp.Or(settings.Idle, math.MaxInt64), settings.Waits
+	case settings.Bounded: // see rule 5
+		t.idleAfter = math.MaxInt64
 	}
 	return t
 }

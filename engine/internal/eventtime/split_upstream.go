@@ -287,12 +287,13 @@ func (s *Split) passOwnRows(r Read, now time.Time) (asks bool) {
 
 // mayPassOwnRows reports whether the split's next rows will be in time for the writer's watermark, as far as they would
 // be in one pipeline. They will not if the writer selects a kind of rows that is always later than its other input.
+// Such rows can be within the split's own out_of_order, so only a stated on_silence: wait takes that risk.
 func (s *Split) mayPassOwnRows() bool {
 	u := s.upstream
 	if u.Mixed || !u.Order.Covers(s.settings.Column) {
 		return false
 	}
-	return u.Order.Flags&sinkwatermark.NoneLate != 0 || u.Order.Flags&sinkwatermark.ByRows != 0 && !u.Behind
+	return u.Order.Flags&sinkwatermark.NoneLate != 0 || s.settings.StatesWait && u.Order.Flags&sinkwatermark.ByRows != 0 && !u.Behind
 }
 
 // AwaitedWriter returns the writer that the split waits for, if the log can be asked about that writer.

@@ -27,6 +27,8 @@ type SourceStatus struct {
 	// Idle splits trail the others, so SlowestIdle is the cause only if Slowest is not.
 	Slowest     SplitStatus `json:"slowest,omitzero"`
 	SlowestIdle SplitStatus `json:"slowest_idle,omitzero"`
+
+	Ahead AheadStatus `json:"ahead,omitzero"` // of the split whose rows are furthest ahead
 }
 
 // SplitStatus is how far a split has come. The zero value is no split.
@@ -38,6 +40,13 @@ type SplitStatus struct {
 	Writer    string    `json:"writer,omitzero"` // the upstream pipeline that it waits for
 }
 
+// AheadStatus describes a split whose last rows are dated far ahead. The zero value is no split.
+type AheadStatus struct {
+	ID        string    `json:"id"`
+	Watermark int64     `json:"watermark"` // that those rows would otherwise have caused
+	Since     time.Time `json:"since"`     // when the first of them was written
+}
+
 // Cause says why a watermark stands.
 type Cause string
 
@@ -45,6 +54,7 @@ type Cause string
 const (
 	Backlog      Cause = "backlog" // a split has unread rows, or is out of reach
 	WaitsWriter  Cause = "writer"  // a split waits for the upstream pipeline
+	RowsAhead    Cause = "ahead"   // a split's last rows are dated ahead, and have not moved its watermark
 	SilentSource Cause = "silent"  // no split has had a row
 	IdleSplit    Cause = "idle"    // an idle split trails the others
 	QuietSplit   Cause = "quiet"   // a split has no rows, but is not idle yet
@@ -58,17 +68,18 @@ type Wait struct {
 	For   time.Duration
 }
 
-// SourceStatus returns the status of the split's source, without any split. ok is false for a table that holds no join back
-// for longer than users would notice.
+// SourceStatus returns the status of the split's source, without any split. ok is false for a table that no join
+// waits for.
 func (s *Split) SourceStatus() (status SourceStatus, ok bool) {
 	newest := max(s.lastWatermark, Sub(s.maxEvent, s.disorder)) // an upstream pipeline can hold the watermark below the rows
 	status = SourceStatus{Idle: s.settings.Idle, Waits: s.settings.Waits, Writer: s.Writer(), Newest: newest, LastRow: s.lastRow}
-	return status, s.table == nil || s.table.waits || s.table.idleAfter > tableQuiet
+	return status, s.table == nil || s.settings.Awaited
 }
 
 // AddSplit counts an open split. behind is since when it has unread input, or zero.
 func (status *SourceStatus) AddSplit(s *Split, id string, behind, now time.Time) {
 	split := SplitStatus{ID: id, Watermark: s.watermark, LastRow: s.lastRow, Behind: behind}
+	status.Ahead = furtherAhead(status.Ahead, s.fast.status(id, s.disorder))
 	if s.WaitsForUpstream() {
 		split.Writer = s.Writer()
 	}
@@ -81,6 +92,7 @@ func (status *SourceStatus) AddClosed(s *Split, c *Closed, id string, finished b
 		status.Newest = max(status.Newest, c.watermark)
 	}
 	status.add(SplitStatus{ID: id, Watermark: c.watermark, LastRow: c.quietSince, Behind: behind}, finished && s.IsClosedIdle(c, now))
+	status.Ahead = furtherAhead(status.Ahead, c.fast.status(id, s.disorder))
 }
 
 func (status *SourceStatus) add(split SplitStatus, idle bool) {
@@ -99,7 +111,15 @@ func (status SourceStatus) With(o SourceStatus) SourceStatus {
 		status.LastRow = o.LastRow
 	}
 	status.Slowest, status.SlowestIdle = slower(status.Slowest, o.Slowest), slower(status.SlowestIdle, o.SlowestIdle)
+	status.Ahead = furtherAhead(status.Ahead, o.Ahead)
 	return status
+}
+
+func furtherAhead(a, b AheadStatus) AheadStatus {
+	if a.ID == "" || b.ID != "" && b.Watermark > a.Watermark {
+		return b
+	}
+	return a
 }
 
 func slower(a, b SplitStatus) SplitStatus {
@@ -137,6 +157,8 @@ func (status SourceStatus) Explain(needed int64, since time.Time, overdue time.D
 		return Wait{Backlog, split, now.Sub(split.Behind)}
 	case split.Writer != "":
 		return Wait{WaitsWriter, split, min(overdue, max(quiet, now.Sub(since)))}
+	case status.Newest < needed && status.Ahead.ID != "" && status.Ahead.Watermark >= needed:
+		return Wait{RowsAhead, SplitStatus{ID: status.Ahead.ID}, min(now.Sub(since), now.Sub(status.Ahead.Since))}
 	case status.Newest < needed && silent >= ShortestDelay:
 		return Wait{SilentSource, split, min(overdue, silent)}
 	case idle:

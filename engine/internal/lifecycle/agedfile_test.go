@@ -154,7 +154,7 @@ func (f blueprint) String() string {
 			connector = fmt.Sprintf("file: '%s/*.json'", f.place(name))
 		}
 		if name == tablePort {
-			text.WriteString("  t: {topic: t, format: json, schema: {id: int64, g: string|null, v: int64|null}, record: {k: key}, table: k}\n")
+			text.WriteString("  t: {topic: t, format: json, schema: {id: int64, g: string|null, v: int64|null}, record: {k: key}, table: k, event_time: {idle: 1s}}\n")
 			continue
 		}
 		fmt.Fprintf(&text, "  %s: {%s, format: json, schema: {id: int64, k: string, g: string|null, v: int64|null, at: timestamp}, "+

@@ -71,6 +71,8 @@ func (f liveFile) eventTime() string {
 	text := fmt.Sprintf("field: %s, out_of_order: %v, idle: %s", f.column, f.outOfOrder, idle)
 	if f.waits {
 		text += ", on_silence: wait"
+	} else if f.hasClock() {
+		text += ", on_silence: advance"
 	}
 	return text
 }

@@ -27,7 +27,7 @@ func withPair(t *testing.T, eventTime, operator string, do func(*pair)) {
 	t.Parallel()
 	names := ""
 	if strings.Contains(operator, "names") {
-		names = "  names: {topic: names, schema: {k: string, v: int64}, table: {key: k}}\n"
+		names = "  names: {topic: names, schema: {k: string, v: int64}, table: {key: k}, event_time: {idle: 1s}}\n"
 	}
 	if strings.Contains(operator, "others") {
 		names = "  others: {topic: names, schema: {k: string, v: int64, at: timestamp(ms)}, event_time: " + eventTime + "}\n"
@@ -100,7 +100,7 @@ func (p *pair) wantRest(minutes int64) {
 
 // Two workers without input committed five epochs a second, for ever, and also while they were paused.
 func TestShardsRest(t *testing.T) {
-	const ticking = "{field: at, out_of_order: 0s, idle: 1s}"
+	const ticking = "{field: at, out_of_order: 0s, idle: 1s, on_silence: advance}"
 	t.Run("total", func(t *testing.T) {
 		withPair(t, "{field: at, idle: never}", "from: in, "+total, func(p *pair) {
 			p.wantRest(1)
@@ -159,7 +159,7 @@ func TestShardsRest(t *testing.T) {
 // a day with dedup within 1d.
 func TestShardsRestUntilAResultIsDue(t *testing.T) {
 	const (
-		ticking = "{field: at, out_of_order: 0s, idle: 1s}"
+		ticking = "{field: at, out_of_order: 0s, idle: 1s, on_silence: advance}"
 		arrival = "{arrival: true}"
 		join    = "from: {left: in, right: others}, join: {on: k, prefix: r_, within: 5m"
 	)

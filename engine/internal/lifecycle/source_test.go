@@ -95,13 +95,13 @@ func (s source) yaml(p pipeline) (source, operator string) {
 		fields := fmt.Sprintf("{name: id, kind: sequence}, {name: k, kind: choice, values: [a]}, {name: at, kind: time, start: '%s', step: 1s}", timestamp(firstTime))
 		return fmt.Sprintf("  %s: {generate: {rows: %d, fields: [%s]}, %s}\n", name, generatedCount, fields, eventTime), ""
 	case s.connector == "journal":
-		return fmt.Sprintf("  %s: {journal: %[1]s-0.json, schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k, history: %t}}\n", name, s.history), ""
+		return fmt.Sprintf("  %s: {journal: %[1]s-0.json, schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k, history: %t}, event_time: {idle: 1s}}\n", name, s.history), ""
 	case s.isReferenceFile():
-		keys += ", schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k}"
+		keys += ", schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k}, event_time: {idle: 1s}"
 	case s.dated:
-		keys += ", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k}, " + strings.Replace(eventTime, ", idle: never", "", 1) // it gets no lastRows
+		keys += ", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k}, " + strings.Replace(eventTime, "idle: never", "idle: 1s", 1) // it gets no lastRows
 	case s.table:
-		keys += fmt.Sprintf(", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k, history: %t}", s.history)
+		keys += fmt.Sprintf(", schema: {g: string|null, v: int64|null, at: timestamp}, record: {k: key}, table: {key: k, history: %t}, event_time: {idle: 1s}", s.history)
 	default:
 		keys += ", schema: {id: int64, k: string, g: string|null, v: int64|null, xs: [int64], at: timestamp}, " + eventTime
 		if p.endless {

@@ -119,6 +119,7 @@ func TestTopicDoesNotMoveTheCommitClock(t *testing.T) {
 		visits.create(b.world)
 		visits.deliver(b.world, []record{{source: "visits", line: `{"id": 1, "k": 1, "v": 1, "at": "1999-01-01T00:00:00Z"}`}})
 		b.rewrite("sources:", "sources:\n  visits: {topic: visits, event_time: {field: at, out_of_order: 0s}, "+bankSchema+"}",
+			"table: {key: id}", "table: {key: id}, event_time: {idle: 1s}",
 			"sinks:", "  seen: {from: {left: visits, right: accounts}, join: {on: id, keep: left, prefix: a_}}\nsinks:\n  seen: {from: seen, bank: {}}")
 		b.catchUp()
 		b.expectVersions("seen", 1)

@@ -9,12 +9,15 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 )
 
+// AheadFix is the advice for rows that are dated ahead, and so move no watermark.
+const AheadFix = "correct the producer's clock or time zone; if the rows are dated ahead on purpose, set `max_ahead: unlimited` in event_time"
+
 // Delay says why results that are due wait for the watermark of a source. It is no fault.
 type Delay struct {
 	Source    string
 	Partition string // the partition or file that holds the watermark back; "" if the whole source is silent
 	Operator  string // the operator whose result has waited longest; "" if only input waits, behind a transaction
-	Cause     string // "quiet", "idle", "older", "backlog", "silent", "writer" or "transaction"
+	Cause     string // "quiet", "idle", "older", "backlog", "silent", "ahead", "writer" or "transaction"
 	Writer    string // the upstream pipeline, if it is the cause or writes the silent source's topic
 	For       time.Duration
 	Reason    string // what the results wait for, in words
@@ -74,6 +77,9 @@ func delayOf(s eventtime.SourceStatus, n Need, overdue time.Duration, now time.T
 	case eventtime.WaitsWriter:
 		d.Reason = fmt.Sprintf("pipeline %s, which writes %s", split.Writer, name)
 		d.Fix = "resume or start that pipeline if it is paused or stopped, or delete it if it is gone for good; if it runs, it waits for its own input: lower its `event_time.idle`, or check what writes that"
+	case eventtime.RowsAhead:
+		d.Reason = name + ", whose last rows are dated ahead of their records or of the present"
+		d.Fix = AheadFix
 	case eventtime.SilentSource:
 		d.Partition = ""
 		d.Reason = fmt.Sprintf("source %s, which has had no rows for %v", n.Source, now.Sub(s.LastRow).Round(time.Second))

@@ -9,7 +9,7 @@ import (
 
 // WritesVersions reports whether a table's sink gets every version of a key, and not only the last version in each
 // epoch. A join by time in a downstream pipeline needs all versions. They cost a record for each row, so they are
-// written only if the sources have `on_silence: wait`.
+// written only if the sources state `on_silence: wait`.
 func (p *Plan) WritesVersions(sink *dsl.Node) bool {
 	all := p.FragmentsOf(sink)
 	return sink.Table != nil && len(all) == 1 && p.EmitsVersions(all[0])
@@ -34,5 +34,5 @@ func (p *Plan) acceptsVersions(sink *dsl.Node) bool {
 		return false
 	}
 	sources := slices.Collect(maps.Keys(p.WatermarkDelays(sink)))
-	return !slices.ContainsFunc(sources, func(s *dsl.Node) bool { return !s.EventTime.Waits })
+	return !slices.ContainsFunc(sources, func(s *dsl.Node) bool { return !s.EventTime.StatesWait() })
 }

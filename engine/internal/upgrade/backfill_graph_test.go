@@ -20,8 +20,8 @@ import (
 var suppliedSources = map[string]string{
 	"sales":  `{topic: sales, schema: {at: timestamp, shop: string, amount: int64}, event_time: {field: at, out_of_order: 0s}}`,
 	"visits": `{topic: visits, schema: {shop: string|null, door: string}}`,
-	"shops":  `{topic: shops, schema: {shop: string, city: string}, table: shop}`,
-	"stores": `{postgres: {url: "postgres://127.0.0.1/db", table: stores}, schema: {shop: string, city: string}, table: shop}`,
+	"shops":  `{topic: shops, schema: {shop: string, city: string}, table: shop, event_time: {idle: 1s}}`,
+	"stores": `{postgres: {url: "postgres://127.0.0.1/db", table: stores}, schema: {shop: string, city: string}, table: shop, event_time: {idle: 1s}}`,
 }
 
 // suppliedEdit is two versions of some operators, of which the last has a sink. `«a|b»` is a in the old version, and b in the new.

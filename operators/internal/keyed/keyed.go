@@ -171,6 +171,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 		p.ReadsClock = !c.NoTimers || c.Expire > 0
 	} else {
 		p.Timing = verb.PointTiming(c.Lateness, 0)
+		p.Timing.ReportsSilence = !c.NoTimers
 		p.KeepsEventTime = true
 	}
 	return p, nil

@@ -136,6 +136,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	if f != nil {
 		plan.Timing.Reach = 0 // fill carries keys from window to window
+		plan.Timing.ReportsSilence = true
 	}
 	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
 		a := newPaneFiller(w, compute)

@@ -80,6 +80,7 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 	// Without overlap a match also decides which rows are left for the next, so the promise does not hold for a key
 	// whose partial matches follow each other without a pause.
 	plan.Timing.Reach = p.within + 1
+	plan.Timing.ReportsSilence = p.steps[len(p.steps)-1].absent
 	plan.StateLayout += fmt.Sprintf(" of {%s} %s", p.describe(plan.Columns[0]), p)
 	plan.Keeps = fmt.Sprintf("rows until the watermark is %s, and up to %d partial matches of each key for %s",
 		verb.PastText(lateness), p.maxPartial, spec.DurationText(verb.Duration(p.within)))
