@@ -55,11 +55,11 @@ func TestARowFromTheFutureIsNamedAndTheRemedyWorks(t *testing.T) {
 	run := []string{"run", "p.yaml", "--data", "data", "--sync", "os", "--listen", "none", "--admin-listen", "none", "-q"}
 	first := millrace(t, "", run...)
 	first.want(t, exitOK)
-	if strings.Count(first.stderr, "source views lost 2979 rows") != 1 || !strings.Contains(first.stderr, "in.jsonl:21, dated 2020-04-02T09:00:20Z") {
+	if strings.Count(first.stderr, "source views: the results lack 2979 rows") != 1 || !strings.Contains(first.stderr, "in.jsonl:21, dated 2020-04-02T09:00:20Z") {
 		t.Fatalf("the run says:\n%s", first.stderr)
 	}
 	millrace(t, "", "pipeline", "status", "p", "--data", "data").want(t, exitOK, "2 979 late")
-	if again := millrace(t, "", run...); strings.Contains(again.stderr, "lost") {
+	if again := millrace(t, "", run...); strings.Contains(again.stderr, "lack") {
 		t.Errorf("a run without new rows says:\n%s", again.stderr)
 	}
 	millrace(t, "", "pipeline", "status", "p", "--data", "data", "-o", "json").want(t, exitOK, `"kind": "late"`, `"rows": 2979`)
@@ -165,7 +165,7 @@ func TestAMisdatedLastRowIsJudgedAgainByARewind(t *testing.T) {
 	if err := os.WriteFile("in.jsonl", []byte(rows), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	millrace(t, "", run...).want(t, exitOK, "lost 2979 rows", "no row followed it yet", "`millrace pipeline rewind p.yaml --to earliest`")
+	millrace(t, "", run...).want(t, exitOK, "lack 2979 rows", "no row followed it yet", "`millrace pipeline rewind p.yaml --to earliest`")
 	millrace(t, "", "pipeline", "rewind", "p.yaml", "--to", "earliest", "--data", "data", "--yes").want(t, exitOK)
 	millrace(t, "", run...).want(t, exitOK, `"n":1999`, `"n":1000`, "more than max_ahead allows")
 }

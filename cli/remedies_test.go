@@ -103,7 +103,7 @@ sinks: {out: {from: o, stdout: {}, format: json}}`
 	inFolder(t, map[string]string{"in.jsonl": rows, "p.yaml": fmt.Sprintf(pipeline, "0s")})
 	run := []string{"run", "p.yaml", "--data", "data", "--listen", "none", "-q"}
 	first := millrace(t, "", run...)
-	first.want(t, exitOK, "lost 200 rows", "raise out_of_order")
+	first.want(t, exitOK, "lack 200 rows", "raise out_of_order")
 	advised := commandsIn(first.stderr)
 	if strings.Contains(first.stderr, "max_ahead") || len(advised) != 1 {
 		t.Fatalf("the run says:\n%s", first.stderr)

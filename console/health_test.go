@@ -31,7 +31,7 @@ func TestHealthNamesLateRows(t *testing.T) {
 		var r health.Report
 		s.Get("/v1/health", &r)
 		i := slices.IndexFunc(r.Problems, isLoss)
-		return i >= 0 && r.Problems[i].Title == "Pipeline shop has dropped late rows" && strings.HasPrefix(r.Problems[i].Cause, "source orders lost 1 row: late at totals")
+		return i >= 0 && r.Problems[i].Title == "The results of pipeline shop lack late rows" && strings.HasPrefix(r.Problems[i].Cause, "source orders: the results lack 1 row: late at totals")
 	}
 	s.Until("Health names the late row", named)
 	stop()

@@ -109,6 +109,7 @@ type nodeDescription struct {
 	Class       string              `json:"class,omitempty"`
 	Lateness    string              `json:"lateness,omitempty"`
 	DecidesLate bool                `json:"decides_late,omitempty"`
+	LateRows    string              `json:"late_rows,omitempty"` // where they go
 	Guarantee   string              `json:"guarantee,omitempty"`
 	Condition   string              `json:"condition,omitempty"` // what the guarantee rests on
 	OnError     string              `json:"on_error"`
@@ -229,6 +230,7 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 	}
 	if t := n.Op.Timing; t != nil {
 		d.Lateness = spec.DurationText(time.Duration(t.Lateness) * time.Microsecond)
+		d.LateRows = describeLateRows(g, n)
 	}
 	for _, note := range n.Op.Notes {
 		d.Expressions = append(d.Expressions, expressionMode{g.show(note.Text), note.Mode})

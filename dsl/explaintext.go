@@ -100,6 +100,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	if n.Lateness != "" {
 		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])
 	}
+	line("late rows", n.LateRows)
 	line("guarantee", strings.TrimSpace(n.Guarantee+" "+n.Condition))
 	line("changefeed", strings.Join(n.Changefeed, ", "))
 	line("transactions", n.Transactions)

@@ -88,6 +88,8 @@ type Node struct {
 	// LatePorts lists the ports for late rows, per input: "late" if all inputs have the same
 	// columns, and "<input>_late" if the inputs are named.
 	LatePorts [][]string
+	// OnLate is what happens to an operator's late rows if nothing reads their late port.
+	OnLate LateAction
 	// HasEventTime is set if rows of the main port, or of a sink's input, carry event time.
 	HasEventTime bool
 	// EventTime configures a source's event time; nil if it has none.

@@ -66,6 +66,10 @@ func (w *fragmentWalk) leave(n *Node) {
 			w.follow(Edge{n, port})
 		}
 	}
+	w.followErrors(n)
+}
+
+func (w *fragmentWalk) followErrors(n *Node) {
 	failed := Edge{n, errorsPort}
 	if w.readers[failed] == nil {
 		failed = Edge{}
@@ -83,8 +87,20 @@ func (w *fragmentWalk) follow(e Edge) {
 			w.leave(n)
 			continue
 		}
-		for _, late := range slices.Concat(n.LatePorts...) { // the sender decides lateness
+		w.followLate(n)
+	}
+}
+
+// followLate follows the ports that get a keyed operator's late rows. The sender decides lateness, and so fills them.
+func (w *fragmentWalk) followLate(n *Node) {
+	for i, ports := range n.LatePorts {
+		read := false
+		for _, late := range ports {
+			read = read || w.readers[Edge{n, late}] != nil
 			w.follow(Edge{n, late})
+		}
+		if !read && n.Op.Timing != nil && n.OnLate == RouteLate && (ports != nil || n.Inputs[i][0].From.Table == nil) {
+			w.followErrors(n)
 		}
 	}
 }

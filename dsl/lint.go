@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
@@ -109,42 +108,17 @@ func (l *linter) unused(n *Node) {
 	l.warn(n.Pos, "unused", "nothing reads %s", n.shown()).Hint = "add a sink for it, or remove it"
 }
 
-// late warns about implicit handling of late rows.
+// late warns about a reader of late rows that never gets any.
 func (l *linter) late(n *Node) {
-	if n.Kind != Operator {
+	isRead := func(port string) bool { return l.read[Edge{From: n, Port: port}] }
+	if n.Kind != Operator || n.DecidesLate || !slices.ContainsFunc(slices.Concat(n.LatePorts...), isRead) {
 		return
 	}
-	read := false
-	var ports []string // one for each input
-	for _, late := range n.LatePorts {
-		if late == nil {
-			continue // a table's input
-		}
-		for _, port := range late {
-			read = read || l.read[Edge{From: n, Port: port}]
-		}
-		if name := n.Name + "." + late[len(late)-1]; !slices.Contains(ports, name) {
-			ports = append(ports, name)
-		}
+	why := "it is not windowed"
+	if n.Op.Timing != nil || n.isQuery() && slices.ContainsFunc(n.query.parts, func(part *Node) bool { return part.Op != nil && part.Op.Timing != nil }) {
+		why = "lateness is decided once, at the first windowed operator"
 	}
-	if n.query != nil && len(n.query.late) == 1 {
-		ports = []string{n.PartOf + "." + latePort}
-	}
-	switch {
-	case n.DecidesLate && !read && mayBeLate(n):
-		l.warn(n.Pos, "late-dropped", "late rows of %s are counted and dropped", n.written()).Hint = "add a sink with `from: " + strings.Join(ports, "` or `") + "` to keep them"
-	case !n.DecidesLate && read:
-		why := "it is not windowed"
-		if n.Op.Timing != nil || n.isQuery() && slices.ContainsFunc(n.query.parts, func(part *Node) bool { return part.Op != nil && part.Op.Timing != nil }) {
-			why = "lateness is decided once, at the first windowed operator"
-		}
-		l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)
-	}
-}
-
-// mayBeLate reports whether a source upstream of n has event times other than those of arrival.
-func mayBeLate(n *Node) bool {
-	return slices.ContainsFunc(sourcesOf(n), func(s *Node) bool { return s.EventTime != nil && !s.EventTime.Arrival })
+	l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)
 }
 
 // operator forwards the warnings of the operator's plan.

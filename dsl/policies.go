@@ -29,6 +29,7 @@ func (r *reader) policies() {
 		case reachable:
 			d.OnError = Policy{Action: Route}
 		}
+		d.OnLate = lateAction(d.OnError, reachable)
 	}
 	if unread {
 		r.errorf(r.ownPos, "unread-errors", "failing rows are routed to the error output, which nothing reads").Hint =

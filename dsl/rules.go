@@ -80,7 +80,6 @@ var warnings = map[string]string{
 	"join-commit":     "a stream is joined with a table of its database, but not as of each row's commit",
 	"keeps-windows":   "an operator behind `emit: on_change` keeps every final window",
 	"key-dropped":     "with `--connect`: the records of a topic have keys, and a sink writes their rows without any",
-	"late-dropped":    "late rows are dropped",
 	"late-never":      "a `.late` side output that never has rows is read",
 	"over-all":        "a live `over` without `by`, or `OVER` without `PARTITION BY`, computes all rows at each change",
 	"own-table":       "a stream is joined with a table computed from it, which comes too late for a row, leaves no row unmatched, or can grow after a run",

@@ -16,7 +16,7 @@ func TestTimes(t *testing.T) {
 		"from: now, aggregate: {" + count + ", expire: 1h}":                     "arrival: class",
 		"from: now, aggregate: {" + count + ", window: {tumbling: 1s}}":         "arrival: class",
 		"from: timed, aggregate: {" + count + ", expire: 1h}":                   "convergent:",
-		"from: [now, timed], aggregate: {" + count + ", window: {session: 1s}}": "arrival: late-dropped class",
+		"from: [now, timed], aggregate: {" + count + ", window: {session: 1s}}": "arrival: class",
 		"from: {left: timed, right: fading}, join: {on: id, prefix: r_}":        "arrival:", // not exact: it must see the deletes
 
 		"from: untimed, table: {key: id, expire: 1h}":                                 "expire needs event time, but the input has none",

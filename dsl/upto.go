@@ -35,7 +35,7 @@ type UpTo struct {
 
 // ParseUpTo is Parse for the components that lead to u.From. It ignores the file's sinks, charts and tests, and the
 // variables in them. The graph ends in RowsSink, and failed rows go to ErrorsSink unless their policy is to drop them.
-// Errors of u's functions are returned as they are.
+// Late rows are only counted, since they stay in the input. Errors of u's functions are returned as they are.
 func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error) {
 	catalog.part = &pipelinePart{UpTo: u}
 	g, err := parseWithFallback(name, text, catalog, Legacy{})
@@ -46,6 +46,7 @@ func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error
 		if n.Kind != Sink && n.OnError.Action != Drop {
 			n.OnError = Policy{Action: Route}
 		}
+		n.OnLate = DropLate
 	}
 	return g, nil
 }

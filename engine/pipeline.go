@@ -209,12 +209,13 @@ func (o *Options) linkCopies() {
 // plan divides the graph into tasks. State is temporary if both the log and the input end with the run.
 func (o *Options) plan() *plan.Plan {
 	g := o.Graph
-	if g.Bounded() && slices.ContainsFunc(g.Nodes, plan.Keyed) {
-		if _, temporary := connectors.Service[connectors.TemporaryLog](o.env(g.Nodes[0])); temporary {
-			return plan.NewTemporary(g, false)
-		}
+	_, temporary := connectors.Service[connectors.TemporaryLog](o.env(g.Nodes[0]))
+	if temporary && g.Bounded() && slices.ContainsFunc(g.Nodes, plan.Keyed) {
+		return plan.NewTemporary(g, false)
 	}
-	return plan.New(g)
+	p := plan.New(g)
+	p.TemporaryLog = temporary
+	return p
 }
 
 // connector returns the environment of a connector in the shard that reports to progress.

@@ -84,7 +84,7 @@ test("someone on call", async (t) => {
     await see("1 running");
   });
 
-  await t.test("sees rows that were dropped as late, and the row that has caused it", async () => {
+  await t.test("sees rows that were late, and the row that has caused it", async () => {
     const file = join(directory(), "views.yaml");
     const source = "{topic: views, schema: {at: timestamp}, event_time: {field: at, out_of_order: 0s}}";
     const counts = "{from: views, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}";
@@ -97,10 +97,10 @@ test("someone on call", async (t) => {
     const rows = ["04", "03", "03", "03"].map((month) => JSON.stringify({ at: `2026-${month}-01T09:00:00Z` }));
     millrace(["produce", "views", ...brokers], rows.join("\n"));
     await start(["run", file, ...brokers]);
-    await page.getByRole("link", { name: "Pipeline views has dropped late rows" }).waitFor();
+    await page.getByRole("link", { name: "The results of pipeline views lack late rows" }).waitFor();
     await inspectVariant(page, "health-late");
-    await page.getByRole("link", { name: "Pipeline views has dropped late rows" }).click();
-    await see(/Source views lost 3 rows: .*row views\/0:0, dated 2026-04-01/);
+    await page.getByRole("link", { name: "The results of pipeline views lack late rows" }).click();
+    await see(/Source views: the results lack 3 rows: .*row views\/0:0, dated 2026-04-01/);
     await inspect(page, "remote-late");
     await page.getByRole("link", { name: "Health" }).click();
   });

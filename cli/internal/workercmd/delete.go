@@ -146,6 +146,9 @@ func (f *deleteFlags) preview(name string, r removal) [][]string {
 		add("its last worker", "lost", "it did not stop cleanly; if it is only frozen or cut off, it ends when it returns, and a restart would begin from scratch")
 	}
 	add("sources and sinks", "kept", "their topics, tables and files, with all that the pipeline has written")
+	if r.log.LateRows != "" {
+		add("late rows", "kept", fmt.Sprintf("in topic %s, until you run `millrace topic delete %[1]s`", r.log.LateRows))
+	}
 	if len(r.log.Outdated) > 0 {
 		add("what rewinds have outdated", "kept", "in "+strings.Join(r.log.Outdated, ", ")+", so that later pipelines skip those records")
 	}

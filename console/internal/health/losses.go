@@ -51,7 +51,7 @@ func (r *Report) checkLosses(p pipeview.Pipeline) {
 	}
 	problem.Title, problem.Cause = fmt.Sprintf("Pipeline %s has lost rows", p.Name), strings.Join(causes, "\n")
 	if onlyLate {
-		problem.Title = fmt.Sprintf("Pipeline %s has dropped late rows", p.Name)
+		problem.Title = fmt.Sprintf("The results of pipeline %s lack late rows", p.Name)
 	}
 	r.add(problem)
 }

@@ -70,6 +70,16 @@ func TrimmedSpec(name string, partitions int32) client.TopicSpec {
 	}
 }
 
+// lateBatchBytes is max.message.bytes of the topic of late rows. An error row has its record twice, once in base64.
+const lateBatchBytes = 8 << 20
+
+// LateSpec returns the settings of the topic of late rows, which never expire.
+func LateSpec(p *plan.Plan) client.TopicSpec {
+	spec := TrimmedSpec(p.LateTopic(), 1)
+	spec.Tuning["max.message.bytes"] = strconv.Itoa(lateBatchBytes)
+	return spec
+}
+
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 // checkCleanupPolicy checks that retention does not delete the records of an internal topic, as it would with a cluster's

@@ -3,8 +3,10 @@ package committed
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 )
 
@@ -16,6 +18,18 @@ func (c *Epoch) MovedBack(split string, offset int64) {
 	if c.plan.HasDeadLetters() {
 		c.rereads = c.rereads.WithRewind(split, redrive.Rewind{Epoch: c.Number.Load() + 1, Offset: offset})
 	}
+	if slices.ContainsFunc(c.plan.Graph.Nodes, plan.KeepsLate) {
+		c.setSideRecord(movedBackKey, c.Number.Load()+1)
+	}
+}
+
+// movedBackKey names the side record for LastMovedBack.
+const movedBackKey = "moved-back"
+
+// LastMovedBack returns the epoch of the last rewind after which late rows can be read again, or 0.
+func (c *Epoch) LastMovedBack() (epoch uint64) {
+	c.sideRecord(movedBackKey, &epoch)
+	return epoch
 }
 
 // recordRebuild makes the next epoch record that an operator's state was computed from the input.

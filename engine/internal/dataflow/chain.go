@@ -31,6 +31,7 @@ type chain struct {
 	loaded         bool         // its barriers report that it is loaded; see task_lookup_loading.go
 	fails          *failureSink // where row errors go
 	late           lateRows
+	bound          chainBound
 	reportLoss     func(monitor.Lost) // adds dropped or late rows to the open epoch's report
 	spans          *spans.Task
 	stopwatch      *stopwatch.Task // measures whether the goroutine is busy, idle or blocked

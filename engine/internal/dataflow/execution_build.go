@@ -56,6 +56,7 @@ type Builder struct {
 	sinks        map[*dsl.Node][]*sinkInput     // by sink, its input in each chain that feeds it
 	pollers      map[*dsl.Node]*upstreamPoller  // by source
 	disorders    map[*dsl.Node]*disorder        // by the head of a fragment
+	writerBounds map[*dsl.Node]*atomic.Bool     // by source; see chainBound
 	idleLateness idleLateness
 }
 
@@ -66,7 +67,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
 		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, pollers: map[*dsl.Node]*upstreamPoller{},
-		disorders: map[*dsl.Node]*disorder{}, code: codeAccounts(env),
+		disorders: map[*dsl.Node]*disorder{}, writerBounds: map[*dsl.Node]*atomic.Bool{}, code: codeAccounts(env),
 	}
 }
 
@@ -142,7 +143,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Redrives
 	}
-	c.disorder = b.disorderOf(f.Head)
+	c.disorder, c.bound = b.disorderOf(f.Head), b.boundOf(f.Head)
 	c.spans = b.env.Spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
 	b.closers = append(b.closers, c.fails.originals.close)
@@ -217,26 +218,9 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	return c, nil
 }
 
-// sender connects a chain with a keyed operator. Late rows stay in the chain, on the operator's late ports.
+// sender connects a chain with a keyed operator. Late rows stay in the chain; see lateRouter.
 func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
-	n := hop.To
-	late, rejections := make([][]*port, len(n.Inputs)), b.env.Progress.Rejections()
-	for i := range late {
-		for _, name := range n.LatePorts[i] {
-			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
-		}
-	}
-	divert := func(input int, batch *columnar.Batch, rows, final []int32) error {
-		rejections.Late(n, batch, rows, &c.fails.read)
-		c.fails.entering.WasLate(n)
-		c.late.add(n, input, batch, rows, final, slices.ContainsFunc(late[input], func(p *port) bool { return len(p.outs) > 0 }))
-		for _, p := range late[input] {
-			if err := p.Push(batch.Select(rows)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+	n, divert := hop.To, b.newLateRouter(c, hop.To, g).divert
 	st := b.stages[n]
 	if b.link != nil {
 		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.stopwatch, divert)
@@ -429,6 +413,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t.reading = b.link.newReading(n)
 	t.redriveQueue = redriveQueue{source: at.Source, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	b.startTime(t, at, streams)
+	b.watchWriterBound(t, at)
 	t.checks = newUpstreamChecks(&b.env, t)
 	b.shareOrder(t)
 	b.idleLateness.watch(t)

@@ -38,13 +38,16 @@ type Env struct {
 	NewWriter func(context.Context) Writer
 	// NewSinkWriter is NewWriter for the records of a sink.
 	NewSinkWriter func(ctx context.Context, sink *dsl.Node) Writer
+	// OpenLateTopic creates the topic of late rows if necessary. After a rewind it returns the keys that the topic has.
+	OpenLateTopic func(context.Context) (map[LateKey]bool, error)
 
 	Connector func(*dsl.Node) connectors.Env
 	Sinks     Sinks
 	// Outbox returns a writer to a sink's outbox, for one goroutine.
 	Outbox func(sink *dsl.Node) (connectors.LogSink, error)
 	// Ledger returns a sink's ledger, if it has one: the record of the provisional rows that the sink has been given. Only the
-	// result that fits the sink's input, a stream or a table, is set.
+	// result that fits the sink's input, a stream or a table, is set. An operator's ledger is that of its rows in the topic of
+	// late rows.
 	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
 
 	// EpochFull reports whether the open transaction has reached its limit of size or time.

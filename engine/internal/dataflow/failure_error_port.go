@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
@@ -53,6 +55,9 @@ type RowFailure struct {
 	comesBack   bool // the row is itself an error row, so routing it cannot help
 	delivered   bool // the sink's target has rejected the row
 	replaceable bool // see connectors.OutboxPlan.Extendable
+
+	lateBehind *dsl.Node // if the row is late, the head of its chain
+	remedy     string    // likewise, how to keep such rows
 }
 
 func (f *RowFailure) Error() string {
@@ -73,10 +78,15 @@ func (f *RowFailure) Error() string {
 	if f.Rate > 0 {
 		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; %s (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause, outcome)
 	}
-	return fmt.Sprintf("%s: %v; %s (to set such rows aside, add a sink with `from: errors`, and remove any on_error: fail)", where, f.Cause, outcome)
+	remedy := cmp.Or(f.remedy, "to set such rows aside, add a sink with `from: errors`, and remove any on_error: fail")
+	return fmt.Sprintf("%s: %v; %s (%s)", where, f.Cause, outcome, remedy)
 }
 
 func (f *RowFailure) Unwrap() error { return f.Cause }
+
+// IsLateBehind reports whether f is about a late row in a chain that begins at head. Such a row fails in the name of a
+// keyed operator, but has not passed the exchange.
+func IsLateBehind(f *RowFailure, head *dsl.Node) bool { return f.lateBehind == head }
 
 // errorRows buffers one node's failed rows, in the columns of dsl.ErrorSchema.
 type errorRows struct {
@@ -111,32 +121,40 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 	}
 	s.rebuild.Add(failure)
 	healthy, redriven := s.err == nil, s.entryOf(b.Pos, row)
-	s.applyPolicy(node, cause, origin(b, row), redriven, func(r *errorRows) {
-		r.trace(b.Traces.At(row))
-		r.origin(b.Pos, row)
-		if b.EventTime != nil {
-			r.cols[5].AppendInt64(b.EventTime[row])
-		} else {
-			r.cols[5].AppendNull()
-		}
-		var key, value []byte
-		if redriven != nil {
-			key, value = shownKey(redriven.Source, redriven.Record), redriven.Record.Value
-		} else {
-			key, value = s.originals.record(&s.read, b.Pos, row)
-		}
-		appendOrNull(r.cols[6], key)
-		appendOrNull(r.cols[7], value)
-		r.cols[8].AppendBytes(rowJSON(s.withoutUnread(node, b, row), row))
-	})
+	s.applyPolicy(node, cause, origin(b, row), redriven, func(r *errorRows) { s.describe(r, s.withoutUnread(node, b, row), row) })
 	if healthy {
 		s.recent.Failed(node, b, row, &s.read, cause, s.err != nil)
 	}
 }
 
+// describe appends the columns of an error row that follow the node and the cause.
+func (s *failureSink) describe(r *errorRows, b *columnar.Batch, row int32) {
+	r.trace(b.Traces.At(row))
+	r.origin(b.Pos, row)
+	if b.EventTime != nil {
+		r.cols[5].AppendInt64(b.EventTime[row])
+	} else {
+		r.cols[5].AppendNull()
+	}
+	var key, value []byte
+	if redriven := s.entryOf(b.Pos, row); redriven != nil {
+		key, value = shownKey(redriven.Source, redriven.Record), redriven.Record.Value
+	} else {
+		key, value = s.originals.record(&s.read, b.Pos, row)
+	}
+	appendOrNull(r.cols[6], key)
+	appendOrNull(r.cols[7], value)
+	r.cols[8].AppendBytes(rowJSON(b, row))
+}
+
 // withoutUnread returns b without the columns that are null in a row only because nothing reads them.
 func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32) *columnar.Batch {
-	unread, c := s.recent.UnusedAt(node), *b
+	return withoutNulls(s.recent.UnusedAt(node), b, row)
+}
+
+// withoutNulls returns b without those of the given columns that are null in a row.
+func withoutNulls(unread preview.Columns, b *columnar.Batch, row int32) *columnar.Batch {
+	c := *b
 	c.Cols = slices.Clone(b.Cols)
 	for i, column := range b.Schema.Columns {
 		if unread[column.Name] && c.Cols[i] != nil && c.Cols[i].IsNull(int(row)) {

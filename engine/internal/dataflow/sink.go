@@ -227,7 +227,7 @@ func (s *sinkInput) deliver(b *columnar.Batch) error {
 	case s.log == nil:
 		return s.write(b, rowError)
 	case b.Schema == dsl.ErrorSchema:
-		return s.writeErrors(b, rowError)
+		return writeErrors(s.log, s.out, b, rowError, func(b *columnar.Batch, row int32, err error) { s.fails.row(s.node, b, row, err) })
 	}
 	if err := s.beforeWrite(); err != nil {
 		return err
@@ -256,12 +256,12 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 }
 
 // writeErrors writes error rows. If one is too large for the topic, it is tried again without the column `row`, which the
-// column `raw` makes up for, and then with truncated fields.
-func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) error {
+// column `raw` makes up for, and then with truncated fields. shrunkError takes the place of rowError for such a row.
+func writeErrors(log connectors.LogSink, out Writer, b *columnar.Batch, rowError func(int32, error), shrunkError func(*columnar.Batch, int32, error)) error {
 	for _, shrink := range []func(*columnar.Batch, []int32) *columnar.Batch{withoutRow, shortErrors} {
 		var large []int32
-		err := s.log.Write(b, s.out, func(row int32, err error) {
-			if s.out.TooLarge(err) {
+		err := log.Write(b, out, func(row int32, err error) {
+			if out.TooLarge(err) {
 				large = append(large, row)
 				return
 			}
@@ -272,9 +272,9 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 		}
 		slices.Sort(large)
 		b = shrink(b, large)
-		rowError = func(row int32, err error) { s.fails.row(s.node, b, row, err) }
+		rowError = func(row int32, err error) { shrunkError(b, row, err) }
 	}
-	return s.log.Write(b, s.out, rowError)
+	return log.Write(b, out, rowError)
 }
 
 // gate holds back a chain's output until the previous epoch has committed. The chain can keep

@@ -122,6 +122,9 @@ func (w *sinkWatermark) nextHeader(in *sinkInput, apart bool) (sinkwatermark.Hea
 	} else {
 		header.Order.Disorder = w.disorder()
 	}
+	if in.chain.bound.missingAt() != nil {
+		header.Order.Flags |= sinkwatermark.NoBound
+	}
 	if v := in.chain.versions; v != nil && v.SkippedVersions() > in.skipsReported {
 		in.skipsReported = v.SkippedVersions()
 		header.Order.Flags |= sinkwatermark.SkippedVersions

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -30,6 +31,7 @@ type timeAssigner struct {
 	arrival      *arrivalClock             // set if the event time is the time of arrival
 	stamper      *arrivals.Stamper         // nil unless times of arrival are recorded or repeated
 	headerReader connector.WatermarkReader // nil if the reader finds no watermark headers
+	writerBound  *atomic.Bool              // nil unless the source relies on its writer's bound; see chainBound
 	lookahead
 	headers []sinkwatermark.Batch // the watermark headers of the present read
 
@@ -143,6 +145,9 @@ func (e *timeAssigner) observeDoubtful(ctx context.Context, b *columnar.Batch, n
 func (e *timeAssigner) loadHeaders() {
 	if e.headerReader != nil {
 		e.headers = e.headerReader.WatermarkHeaders()
+	}
+	if e.writerBound != nil && !e.writerBound.Load() && slices.ContainsFunc(e.headers, func(h sinkwatermark.Batch) bool { return givesBound(h.Order) }) {
+		e.writerBound.Store(true)
 	}
 }
 

@@ -35,12 +35,13 @@ type lateRows struct {
 	idleLateness *idleLateness
 	split        *splitTask // the split that runs the chain, if it can become idle; otherwise nil
 
-	batch   []lateRow // the late rows of the batch that is passing through the chain
-	dropped []string  // the operators whose late rows no sink reads
-	port    string    // the side output that has the first dropped row
+	batch []lateRow // the late rows of the batch that is passing through the chain
+	fates []string  // where the rows were late whose late port is not read, and what became of them
+	port  string    // the late port of the first such row
+	sinks string    // see monitor.Loss.Sinks
 
 	rows, late int64        // all rows and late rows, since the chain was built
-	lost, kept int64        // late rows since the last barrier: dropped, and read by a sink
+	lost, kept int64        // late rows since the last barrier: those whose late port is not read, and the others
 	leader     watermarkRow // the row with the split's highest event time
 	current    watermarkRow // the row that has set the watermark of the latest late row
 	worst      watermarkRow // the row that has made the most rows late, since the last barrier
@@ -53,7 +54,7 @@ type lateRows struct {
 type lateRow struct {
 	at                  *dsl.Node
 	id, time, watermark int64
-	dropped             bool
+	unread              bool // nothing reads its late port
 }
 
 // watermarkRow is a row that has moved the watermark.
@@ -65,18 +66,16 @@ type watermarkRow struct {
 	newest int64 // the highest event time of those late rows
 }
 
-// add records rows of b that are late at an input of an operator. kept is set if a sink reads them. final holds the rows that
-// only the operator's floor has made late; see exchange.LateFunc.
-func (l *lateRows) add(at *dsl.Node, input int, b *columnar.Batch, rows, final []int32, kept bool) {
+// add records rows of b that are late at an input of an operator. fate says what has become of them, and is "" if their late
+// port is read. final holds the rows that only the operator's floor has made late; see exchange.LateFunc.
+func (l *lateRows) add(at *dsl.Node, input int, b *columnar.Batch, rows, final []int32, fate string) {
 	l.final.add(at, b, final)
-	if !kept && !slices.Contains(l.dropped, at.Name) {
-		l.dropped = append(l.dropped, at.Name)
-	}
-	if ports := at.LatePorts[input]; !kept && l.port == "" && len(ports) > 0 {
-		l.port = at.Name + "." + ports[len(ports)-1]
+	if fate != "" && !slices.Contains(l.fates, fate) {
+		l.fates = append(l.fates, fate)
+		l.port = cmp.Or(l.port, latePortOf(at, input))
 	}
 	for _, i := range rows {
-		row := lateRow{at: at, id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, dropped: !kept}
+		row := lateRow{at: at, id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, unread: fate != ""}
 		if b.Pos != nil && b.Pos.From == nil {
 			row.id = b.Pos.Offset[i] // an operator may have moved the row
 		}
@@ -97,12 +96,12 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 	for rest := l.batch; len(rest) > 0; l.late++ {
 		row := rest[0]
 		for ; len(rest) > 0 && rest[0].id == row.id && rest[0].time == row.time; rest = rest[1:] {
-			row.dropped = row.dropped || rest[0].dropped
+			row.unread = row.unread || rest[0].unread
 		}
 		if l.lost+l.kept == 0 || row.time < l.oldest {
 			l.oldest = row.time
 		}
-		if row.dropped {
+		if row.unread {
 			l.lost++
 		} else {
 			l.kept++
@@ -152,6 +151,9 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 	if lost := l.loss(); lost.Text != "" {
 		lose(lost)
 	}
+	if l.kept > 0 {
+		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateRead, Rows: l.kept, Oldest: eventtime.Time(l.oldest), Sinks: l.sinks})
+	}
 	l.lost = 0
 	l.kept = 0
 	l.worst = watermarkRow{}
@@ -161,7 +163,7 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 }
 
 // loss describes the late rows since the last barrier by their main cause. The text is empty if no row was late, or only a few
-// rows that a sink keeps.
+// rows whose late port is read.
 func (l *lateRows) loss() monitor.Lost {
 	lost := monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Rows: l.lost, Oldest: eventtime.Time(l.oldest)}
 	most := 2*l.late > l.rows && l.worst.late > 0
@@ -185,13 +187,14 @@ func (l *lateRows) loss() monitor.Lost {
 	case l.lost > 0:
 		lost.Text = "raise out_of_order or lateness to wait for such rows"
 		if l.port != "" {
-			lost.Text += ", or add a sink with `from: " + l.port + "` to keep them"
+			lost.Text += ", or add a sink with `from: " + l.port + "` to handle them"
 		}
 	default:
 		return lost
 	}
 	if l.lost > 0 {
-		lost.Kind, subject = monitor.LossLate, "late at "+strings.Join(l.dropped, ", ")+"; "
+		lost.Kind, subject = monitor.LossLate, strings.Join(l.fates, "; ")+"; "
+		lost.Sinks = l.sinks
 	}
 	lost.Text = subject + lost.Text
 	return lost

@@ -29,7 +29,7 @@ sinks:
 	for input, want := range []string{"from: pairs.left_late", "from: pairs.right_late"} {
 		l := lateRows{head: g.Nodes[input], total: new(atomic.Int64), idleLateness: &idleLateness{}}
 		b := &columnar.Batch{Rows: 3, EventTime: []int64{1, 2, 3}}
-		l.add(g.Nodes[2], input, b, []int32{0}, nil, false)
+		l.add(g.Nodes[2], input, b, []int32{0}, nil, "late at pairs")
 		l.endBatch(b)
 		advice := regexp.MustCompile(`from: [\w.]+`).FindString(l.loss().Text)
 		if advice != want {

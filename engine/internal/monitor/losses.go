@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 
 // The kinds of loss that the engine reports. Operators and connectors define further kinds.
 const (
-	LossLate   = "late"   // late rows that no sink reads
+	LossLate   = "late"   // late rows whose late port is not read; Loss.Text says where they are
 	LossFailed = "failed" // failed rows that a policy drops
 	// LossDiscarded is the rows of an intake or an outbox that the user has given up.
 	LossDiscarded = "discarded"
@@ -25,6 +26,8 @@ const (
 	LossIncomplete = "incomplete"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them, or rows came after their keys could expire.
 	LossLateKept = "late_kept"
+	// LossLateRead is the late rows whose late port is read. It is recorded only for queries of the results; see ShownLosses.
+	LossLateRead = "late_read"
 	// LossClock is a warning that a source's time of arrival is ahead of the machine's clock. Unlike LossLateKept, the
 	// status shows it while it lasts.
 	LossClock = "clock"
@@ -60,6 +63,8 @@ type Loss struct {
 	Serious time.Time `json:"serious,omitzero"`
 	// Oldest is the earliest event time of late rows, or zero if that is unknown.
 	Oldest time.Time `json:"oldest,omitzero"`
+	// Sinks names the sinks whose results lack late rows, separated by spaces. Queries of those sinks say so.
+	Sinks string `json:"sinks,omitempty"`
 }
 
 // String returns the node, the number of rows and the text.
@@ -76,6 +81,9 @@ func (l Loss) String() string {
 		rows = "an unknown number of rows"
 	case 1:
 		rows = "1 row"
+	}
+	if l.Kind == LossLate {
+		return fmt.Sprintf("%s %s: the results lack %s: %s", l.NodeKind, l.Node, rows, l.Text)
 	}
 	return fmt.Sprintf("%s %s lost %s: %s", l.NodeKind, l.Node, rows, l.Text)
 }
@@ -94,11 +102,24 @@ func SumLosses(lists ...[]Loss) (sum []Loss) {
 			l.First = slices.MinFunc([]time.Time{l.First, was.First}, time.Time.Compare)
 			l.Serious = slices.MaxFunc([]time.Time{l.Serious, was.Serious}, time.Time.Compare)
 			l.Oldest = slices.MinFunc([]time.Time{l.Oldest, was.Oldest}, time.Time.Compare)
+			l.Sinks = MergeNames(l.Sinks, was.Sinks)
 			sum = sum[:n-1]
 		}
 		sum = append(sum, l)
 	}
 	return sum
+}
+
+// ShownLosses removes the losses that a pipeline's status leaves out, in place.
+func ShownLosses(losses []Loss) []Loss {
+	return slices.DeleteFunc(losses, func(l Loss) bool { return l.Kind == LossLateRead })
+}
+
+// MergeNames returns the union of two values of Loss.Sinks.
+func MergeNames(a, b string) string {
+	names := strings.Fields(a + " " + b)
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), " ")
 }
 
 // Lost describes rows that a node has just lost. The totals are kept in a Loss.
@@ -114,6 +135,7 @@ type Lost struct {
 	// of its own.
 	Paused bool
 	Oldest time.Time // see Loss
+	Sinks  string    // likewise
 }
 
 type lossKey struct {
@@ -296,6 +318,7 @@ func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 		e.paused = l.Paused
 	}
 	e.Oldest = slices.MinFunc([]time.Time{l.Oldest, e.Oldest}, time.Time.Compare)
+	e.Sinks = MergeNames(e.Sinks, l.Sinks)
 	e.Rows, e.Last = e.Rows+l.Rows, now
 	if l.Kind != LossLate && l.Kind != LossFailed {
 		e.Serious = now
@@ -309,7 +332,7 @@ func (w *worker) logNewLosses() {
 	for _, n := range w.graph.Nodes {
 		var kinds []string
 		for key := range w.losses.entries {
-			if key.node == n && key.kind != LossClock {
+			if key.node == n && key.kind != LossClock && key.kind != LossLateRead {
 				kinds = append(kinds, key.kind)
 			}
 		}

@@ -30,8 +30,12 @@ func (p *Progress) EndBackfill() {
 		if key.kind == LossFailed || key.kind == LossLateKept {
 			continue
 		}
+		if key.kind == LossLateRead {
+			to.addLoss(Lost{Node: key.node, Kind: key.kind, Oldest: e.Oldest, Sinks: e.Sinks}, time.Now())
+			continue
+		}
 		key.kind += backfillSuffix
-		booked := to.addLoss(Lost{Node: key.node, Kind: key.kind, Rows: e.Rows, Text: "when input was read again, " + e.Text}, time.Now())
+		booked := to.addLoss(Lost{Node: key.node, Kind: key.kind, Rows: e.Rows, Sinks: e.Sinks, Text: "when input was read again, " + e.Text}, time.Now())
 		booked.Serious = e.Serious
 		to.logLossOnce(lossWarning{lossKey: key}, booked.Loss)
 	}

@@ -20,7 +20,7 @@ func (r Recount) AddFrom(n *dsl.Node, from time.Time) {
 
 // Ends reports whether the rewind ends a loss. Input that never reached a source stays lost.
 func (r Recount) Ends(l Loss) bool {
-	ofRowsRead := l.NodeKind == dsl.Operator || l.Kind == LossLate || l.Kind == LossLateKept || l.Kind == LossFailed ||
+	ofRowsRead := l.NodeKind == dsl.Operator || l.Kind == LossLate || l.Kind == LossLateKept || l.Kind == LossLateRead || l.Kind == LossFailed ||
 		l.Kind == LossBackfill || strings.HasSuffix(l.Kind, backfillSuffix)
 	return ofRowsRead && slices.ContainsFunc(r[l.NodeKind], func(entry string) bool {
 		name, text, partly := strings.Cut(entry, "@")

@@ -117,11 +117,12 @@ func (r *Rejections) Late(n *dsl.Node, b *columnar.Batch, rows []int32, read Ori
 	for _, i := range rows[len(rows)-admitted:] {
 		row := l.decoded(n, b, i, read)
 		row.Late, row.Watermark = true, eventtime.Time(b.Before[i])
-		r.add(l, row, lateCause(b.EventTime[i], b.Before[i]))
+		r.add(l, row, LateCause(b.EventTime[i], b.Before[i]))
 	}
 }
 
-func lateCause(eventTime, watermark int64) string {
+// LateCause describes how far a late row is behind its watermark. Both times are in microseconds.
+func LateCause(eventTime, watermark int64) string {
 	at, w := time.UnixMicro(eventTime).UTC(), time.UnixMicro(watermark).UTC()
 	return fmt.Sprintf("event time %s is %v behind the watermark %s", at.Format(time.RFC3339Nano), w.Sub(at), w.Format(time.RFC3339Nano))
 }

@@ -76,7 +76,8 @@ func (w *worker) sum() shardStats {
 	for _, k := range slices.Sorted(maps.Keys(shards))[1:] {
 		sum.add(shards[k].measure())
 	}
-	sum.Losses, _ = w.Losses()
+	losses, _ := w.Losses()
+	sum.Losses = ShownLosses(losses)
 	return sum
 }
 

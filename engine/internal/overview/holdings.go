@@ -23,6 +23,8 @@ type Holdings struct {
 	Topics []string
 	// Namesakes are topics with the name of an internal topic, for which nothing shows that they are the pipeline's.
 	Namesakes []string
+	// LateRows is the topic that keeps the pipeline's late rows, or "". The rows are the user's, so it is not among Topics.
+	LateRows string
 	// Hidden are topics that the pipeline has used, and that the caller may not see or that are gone.
 	Hidden []string
 	// Operators names the operators that have state. Connected names the sources that keep something on the external
@@ -41,6 +43,9 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 	listed, err := c.ListTopics(ctx)
 	if err != nil {
 		return h, err
+	}
+	if late := o.name + topicname.LateSuffix; slices.ContainsFunc(listed, func(t *client.Topic) bool { return t.Name == late }) {
+		h.LateRows = late
 	}
 	listed = slices.DeleteFunc(listed, func(t *client.Topic) bool { return topicname.PipelineOf(t.Name) != o.name })
 	last, distributed, err := o.lastEpoch(ctx, c)

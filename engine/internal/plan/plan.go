@@ -2,7 +2,7 @@
 // in event time, how a table reaches its readers, which topics it uses. It runs nothing.
 //
 // The files are grouped by subject: plan (fragments and ports), time (watermarks and the clock), tables, windows, sink
-// (the watermarks that sinks write), topics, shards (distributed pipelines), pacing (slow code and services) and
+// (the watermarks that sinks write), late (late rows), topics, shards (distributed pipelines), pacing (slow code and services) and
 // temporary (state that ends with the run).
 package plan
 
@@ -33,6 +33,8 @@ type Plan struct {
 	// Temporary is set if the state ends with the run. It then has no changelog and no checkpoints, and the end
 	// of bounded input is final.
 	Temporary bool
+	// TemporaryLog is set if the run has no log, or one that ends with it.
+	TemporaryLog bool
 	// Silent lists the operators of a temporary plan that emit only their final rows, at the end of input. They are in
 	// topological order.
 	Silent []*dsl.Node

@@ -24,7 +24,7 @@ func NewTemporary(g *dsl.Graph, endsEarly bool) *Plan {
 		}
 	}
 	p := New(g.WithFinal(final))
-	p.Temporary = true
+	p.Temporary, p.TemporaryLog = true, true
 	for _, n := range silent {
 		p.Silent = append(p.Silent, p.Graph.Nodes[slices.Index(g.Nodes, n)])
 	}

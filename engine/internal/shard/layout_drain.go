@@ -34,7 +34,7 @@ func (s *Shard) DrainAfter(err error) bool {
 		return !delivers && strings.HasPrefix(n.Name+".", failure.Node+".") // computed keys fail in their operator's name
 	}
 	s.cuts.readsNothing = slices.ContainsFunc(s.Plan.Sources, func(f *plan.Fragment) bool {
-		return failed(f.Head) || slices.ContainsFunc(f.Nodes, failed) || slices.ContainsFunc(f.Sinks, failed)
+		return dataflow.IsLateBehind(failure, f.Head) || failed(f.Head) || slices.ContainsFunc(f.Nodes, failed) || slices.ContainsFunc(f.Sinks, failed)
 	})
 	return s.cuts.readsNothing
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/fetchpace"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -104,6 +105,7 @@ type Shard struct {
 	isolation  dataflow.Isolations
 	ledgers    *ledgers
 	redriver   redriver
+	lateKeys   lateKeys
 	doubts     doubts
 	observer   observer
 	points     rewindPoints
@@ -140,6 +142,7 @@ func New(o Options) *Shard {
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status), quiet: &dataflow.QuietTimes{},
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
+	s.lateKeys.lock = wait.NewLock()
 	s.budget.Interval = o.Plan.Graph.Options.CommitInterval
 	s.pacer = fetchpace.New(s.roundInterval(), s.txn.Wakeup)
 	s.Owner = ownership.New(s.txn.Wakeup)
@@ -267,7 +270,8 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 		RewindStamp: s.Last.RewindStamp, CheckRewind: checkRewind, AcceptGap: s.AcceptGap,
 		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.SinkWatermarks },
 		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
-		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
+		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, OpenLateTopic: s.lateOpener(),
+		Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes, PacedTo: s.pacedTo(),
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
 	}, err

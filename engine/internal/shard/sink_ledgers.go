@@ -31,8 +31,8 @@ type ledgers struct {
 	progress *monitor.Progress
 
 	state   *statestore.Task
-	book    *ledger.Book // nil if there are no ledgers
-	streams map[*dsl.Node]*ledger.Stream
+	book    *ledger.Book                 // nil if there are no ledgers
+	streams map[*dsl.Node]*ledger.Stream // by sink, and by operator for its rows in the topic of late rows
 	tables  map[*dsl.Node]*ledger.Table
 
 	writers  map[*dsl.Node]func(*columnar.Batch) error // write corrections to the sinks of tables
@@ -61,6 +61,8 @@ func (l *ledgers) open(backend *state.Backend) error {
 	l.streams, l.tables = map[*dsl.Node]*ledger.Stream{}, map[*dsl.Node]*ledger.Table{}
 	for _, n := range l.plan.Graph.Nodes {
 		switch {
+		case plan.KeepsLate(n) && !l.plan.Temporary:
+			l.streams[n] = book.Stream(l.last.StableName(n)+"."+plan.LatePort, 0) // no sink's name has a dot
 		case n.Kind != dsl.Sink, l.plan.Temporary && !l.plan.HoldsTable(n):
 		case n.Table != nil:
 			l.tables[n] = book.Table(l.last.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
@@ -164,7 +166,10 @@ func (l *ledgers) correctSinks(ex *dataflow.Execution, outdated func(*dsl.Node, 
 		if err != nil {
 			return false, fmt.Errorf("sink %s: %w", n.Name, err)
 		}
-		l.outdated[n], all = rows, all && done
+		if n.Kind == dsl.Sink {
+			l.outdated[n] = rows
+		}
+		all = all && done
 	}
 	return all, nil
 }

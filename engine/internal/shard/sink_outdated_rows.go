@@ -16,7 +16,7 @@ import (
 func (l *ledgers) publishOutdated(ctx context.Context) error {
 	for n, stream := range l.streams {
 		rows := stream.TakeOutdated()
-		if len(rows) == 0 || n.Sink.Topic == "" || n.Schema == dsl.ErrorSchema {
+		if len(rows) == 0 || n.Kind != dsl.Sink || n.Sink.Topic == "" || n.Schema == dsl.ErrorSchema {
 			continue
 		}
 		status := l.plan.StatusTopic()

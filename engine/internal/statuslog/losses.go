@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 // A run's report is deleted after the run ends, but a restart must not hide what was lost. So each worker keeps its
 // totals under a key with its name, and each run adds to them.
 const (
-	lossesKey = "losses/" // followed by the worker's name
+	lossesKey = outputs.LossesKey // followed by the worker's name
 	// recountKey holds a monitor.Recount. From it, the workers that keep running learn which of their losses a rewind
 	// has ended.
 	recountKey = "recount"
@@ -29,7 +30,7 @@ func (b Board) Losses(now time.Time) []monitor.Loss {
 	for _, key := range slices.Sorted(maps.Keys(b.losses)) {
 		all = append(all, unexpired(b.losses[key], now)...)
 	}
-	return append(monitor.SumLosses(all), b.standingLosses...)
+	return append(monitor.SumLosses(monitor.ShownLosses(all)), b.standingLosses...)
 }
 
 // UpdateStanding makes the status show the losses that the last epoch records. The caller has shard 0.

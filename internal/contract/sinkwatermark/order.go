@@ -34,6 +34,8 @@ const (
 	Versions
 	// SkippedVersions means that the writer has left out versions of a Table since its last batch.
 	SkippedVersions
+	// NoBound means that nobody has stated how far the rows can be out of order, so the watermark is a guess.
+	NoBound
 )
 
 // Column stands for the name of a column.

@@ -29,6 +29,10 @@ const (
 // Suffixes lists them all.
 var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix, ArrivalsSuffix, StatusSuffix}
 
+// LateSuffix follows a pipeline's name in that of the topic that keeps its late rows. The rows are the user's, so the
+// topic is not internal, and outlasts the pipeline.
+const LateSuffix = ".pipeline-late"
+
 // OutdatedSuffix follows the name of a topic in that of another, which names its outdated records once their writer is deleted.
 const OutdatedSuffix = ".outdated-records"
 

@@ -17,6 +17,10 @@ import (
 func (p *Plan) noteSinkLosses() {
 	sink, from := p.sink(), p.settings.From
 	ownTime := p.q.Time == "" || strings.TrimSpace(p.q.Time) == sink.Time
+	// A late row belongs to windows that had closed when it came.
+	if last := p.topic.outputs.LastLate(sink.Name); !last.IsZero() && !(sink.Windows != "" && ownTime && from.After(last)) {
+		p.notef(incomplete+"%s lacks rows that were late; to count them, raise out_of_order and rewind pipeline %s", sink.Name, p.topic.outputs.Pipeline)
+	}
 	for _, l := range sink.Losses {
 		what, counts := l.Operator, "counts"
 		if len(l.Columns) > 0 {

@@ -47,7 +47,8 @@ type Outputs struct {
 	// Shared is set if several workers can share the pipeline. Each commits its own transaction.
 	Shared bool `json:"shared,omitzero"`
 
-	outdated map[string]span // by topic: where Read has seen its Outdated records
+	outdated map[string]span       // by topic: where Read has seen its Outdated records
+	late     map[string][]lateLoss // by key in the status topic
 }
 
 // Sink is a sink that writes one topic.

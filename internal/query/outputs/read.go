@@ -56,6 +56,7 @@ type Reader struct {
 	next     int64
 	value    []byte
 	outdated map[string]span
+	late     map[string][]lateLoss
 	decoded  *Outputs // of value, or nil
 }
 
@@ -83,7 +84,7 @@ func (r *Reader) Read(ctx context.Context, cluster client.Cluster) (*Outputs, er
 		}
 	}
 	o := *r.decoded
-	o.outdated = maps.Clone(r.outdated)
+	o.outdated, o.late = maps.Clone(r.outdated), maps.Clone(r.late)
 	return &o, nil
 }
 
@@ -100,7 +101,7 @@ func (r *Reader) readStatus(ctx context.Context, c *client.Client, at client.Top
 		return err
 	}
 	if !logrange.SameOffsets(r.topic, topic) || r.next > ends[at] {
-		*r = Reader{Pipeline: r.Pipeline, topic: topic, outdated: map[string]span{}}
+		*r = Reader{Pipeline: r.Pipeline, topic: topic, outdated: map[string]span{}, late: map[string][]lateLoss{}}
 	}
 	reader := logrange.Reader{Client: c, End: logrange.MayPassEnd, Options: statusFetches, AfterFetch: func(next int64) error {
 		r.next = next
@@ -120,6 +121,7 @@ func (r *Reader) visit(record *client.Records) error {
 	if string(record.Key) == Key && !bytes.Equal(record.Value, r.value) {
 		r.value, r.decoded = bytes.Clone(record.Value), nil
 	}
+	r.visitLosses(string(record.Key), record.Value)
 	if topic := OutdatedTopic(string(record.Key)); topic != "" && record.Value != nil {
 		seen, found := r.outdated[topic]
 		if !found {

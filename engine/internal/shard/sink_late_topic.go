@@ -1,0 +1,81 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// lateKeys caches the keys that the topic of late rows had after the last rewind. A rewind reads rows again that the
+// topic may already have.
+type lateKeys struct {
+	lock   wait.Lock
+	rewind uint64   // see committed.Epoch.LastMovedBack
+	topic  [16]byte // the topic's ID
+	keys   map[dataflow.LateKey]bool
+}
+
+// lateOpener returns dataflow.Env.OpenLateTopic. The topic is created for its first row, so that a pipeline without
+// late rows needs neither the topic nor rights on it.
+func (s *Shard) lateOpener() func(context.Context) (map[dataflow.LateKey]bool, error) {
+	_, inMemory := s.txn.Log.(*commit.MemoryLog)
+	rewind := s.Last.LastMovedBack()
+	needs := s.Rights.needsOf([]plan.Topic{{Name: s.Plan.LateTopic(), Reads: rewind > 0, Writes: true, Own: true}})
+	return func(ctx context.Context) (map[dataflow.LateKey]bool, error) {
+		if inMemory {
+			return nil, nil
+		}
+		topic, err := s.Client.DescribeTopic(ctx, s.Plan.LateTopic())
+		if errors.Is(err, client.ErrUnknownTopic) {
+			topic, err = nil, s.Client.EnsureTopics(ctx, committed.LateSpec(s.Plan))
+		}
+		if err != nil {
+			return nil, s.Rights.explain(ctx, needs, err)
+		}
+		have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
+		if err == nil {
+			err = needs.CheckTopics(have)
+		}
+		if err != nil || topic == nil || rewind == 0 {
+			return nil, err
+		}
+		return s.lateKeys.load(ctx, s.Client, topic, rewind)
+	}
+}
+
+// load returns the topic's keys, and reads them unless it has done so since the rewind. The caller must not modify them.
+func (l *lateKeys) load(ctx context.Context, c *client.Client, topic *client.Topic, rewind uint64) (map[dataflow.LateKey]bool, error) {
+	if !l.lock.Acquire(ctx) {
+		return nil, ctx.Err()
+	}
+	defer l.lock.Release()
+	if l.rewind == rewind && l.topic == topic.ID {
+		return l.keys, nil
+	}
+	at, keys := client.TopicPartition{Topic: topic.Name}, map[dataflow.LateKey]bool{}
+	from, to, err := logrange.Bounds(ctx, c, client.LastStable, at)
+	if err == nil {
+		reader := logrange.Reader{Client: c, End: logrange.MayPassEnd}
+		err = reader.ReadPartition(ctx, at, from[at], to[at], func(r *client.Records) error {
+			if len(r.Key) == len(dataflow.LateKey{}) {
+				keys[dataflow.LateKey(r.Key)] = true
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the rows that it had before the rewind: %w", err)
+	}
+	l.rewind = rewind
+	l.topic = topic.ID
+	l.keys = keys
+	return keys, nil
+}
