@@ -32,7 +32,7 @@ func init() {
 const chartsYAML = `
 pipeline: charts
 sources:
-  orders: {topic: {name: orders, end: latest}, schema: {city: string}}
+  orders: {topic: {name: orders, end: latest, changes: true}, schema: {city: string}}
 operators:
   totals: {from: orders, aggregate: {by: [city], compute: {n: count()}}}
 sinks:

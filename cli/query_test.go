@@ -274,6 +274,8 @@ func TestQueryOfTopics(t *testing.T) {
 	query(t, "stock", on).wantAnswer(t, "n;3;2", "record_key")
 	query(t, "stock", on+" --where 6 / n > 2 --select record_key").wantAnswer(t, "record_key;c")
 	query(t, "stock", on+" --records --order n").wantAnswer(t, "n;0;1;2;3", "tombstones left out: 1")
+	query(t, "stock", on+" --records --as-pipeline").want(t, 0, "changes: true")
+	millrace(t, "", "create", "stock", "-b", addr, "--out", "-").want(t, 0, "record_key: key", "key:\n        - record_key\n")
 
 	following := start(t, "query", "stock", "-b", addr, "--by", "n", "--follow", "-o", "csv")
 	await := func(line string) {

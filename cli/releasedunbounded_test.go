@@ -66,6 +66,21 @@ func TestStatedBoundContinuesAChainOfARelease(t *testing.T) {
 	untilRows(t, addr, "overall", `{"n":13}`)
 }
 
+// TestAReleasesReaderOfATableMustChoose: the release let peak.yaml read a table's topic as a stream.
+func TestAReleasesReaderOfATableMustChoose(t *testing.T) {
+	t.Parallel()
+	today, addr := serveArchive(t, "unbounded-chain")
+	const changes = "topic: {name: ads, changes: true}"
+	for _, command := range []string{"plan", "run"} {
+		millrace(t, "", command, today.pipeline(t, "peak.yaml", "", ""), "--brokers", addr).want(t, 1, "pipeline minutes writes a table", "table: {key: [ad]}", changes)
+	}
+	startOn(t, addr, today.pipeline(t, "peak.yaml", "topic: ads", changes))
+	startOn(t, addr, today.withBound(t, "minutes"))
+	produceTo(t, addr, "clicks", 0, laterClicks...)
+	untilRows(t, addr, "peak", `{"n":6}`)
+	millrace(t, "", "create", "ads", "--brokers", addr, "--out", "-").want(t, 0, "key:\n        - ad\n")
+}
+
 // serveArchive starts a server on a copy of an archive of v0.3.0.
 func serveArchive(t *testing.T, name string) (today release, addr string) {
 	t.Helper()

@@ -123,8 +123,8 @@ type SourcePlan struct {
 	// Rereads is set if a split supports independent concurrent Readers. If rows have no
 	// Timestamps, the engine then looks ahead beyond the current Read to check `max_ahead`.
 	Rereads bool
-	// Changes is set if the format itself encodes table deletes, so that a tombstone needs no
-	// column derived from its key.
+	// Changes is set if the source itself finds the row that a delete names, so that a tombstone
+	// needs no column derived from its key.
 	Changes bool
 	// Whole is set for a table that is reread in full whenever it changes. Its rows have
 	// Positions.Reading, and Read.Complete ends each reading.

@@ -54,7 +54,7 @@ var commonFields = []commonField{
 	{spec.Field{Name: "record", Type: spec.ExprMap, Example: `{shop: key, id: int(key), trace: headers.trace}`,
 		Doc: "Extra columns computed from record metadata, as column name and expression. Each source lists the metadata it offers."}, onSources},
 	{spec.Field{Name: "table", Type: spec.Mapping, Scalar: "key", Fields: tableFields, Example: "{key: id}",
-		Doc: "Reads the source as a table: each row replaces the previous row with its key, as with the operator `table`. A tombstone deletes the row; for that, take the key column from the record key: `record: {id: key}`. A [file](#file) holds the whole table or, with `history`, its changes."}, onSources},
+		Doc: "Reads the source as a table: each row replaces the previous row with its key, as with the operator `table`. A tombstone deletes the row of its [key](sources.md#topic). A [file](#file) holds the whole table or, with `history`, its changes."}, onSources},
 	{spec.Field{Name: "event_time", Type: spec.Mapping, Scalar: "field", Fields: eventTimeFields,
 		Doc: "How rows get their event time and how the watermark advances."}, onSources},
 	{spec.Field{Name: "key", Type: spec.Names, Example: "ad",

@@ -24,7 +24,7 @@ package engine
 // The rest of this file is for readers of the source. This package runs a worker; engine/internal/shard runs its epochs.
 //
 //	api.go        aliases of the types that internal packages define
-//	pipeline*.go  Options, Open and Run; checks of connectors; reads by key
+//	pipeline*.go  Options, Open and Run; checks of connectors and of topics; reads by key
 //	graph*.go     choosing the variant of a graph that fits what earlier runs have committed
 //	worker*.go    the worker's time in the group, and the runner that takes over and runs one shard
 //	status*.go    reports in the status topic, and the overview that is built from them

@@ -99,6 +99,7 @@ type Pipeline struct {
 	options    Options
 	shard      *shard.Shard // shard 0
 	intakes    *intake.Set
+	streams    *streamCheck
 	membership atomic.Pointer[groupMembership] // the latest
 	rebuilding atomic.Bool                     // see runner.rebuilding
 
@@ -131,13 +132,17 @@ func Open(o Options) (*Pipeline, error) {
 
 // PlanState reports what a run with these options would do with each operator's existing state.
 // It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
-// It fails as Run would if input or positions are gone.
+// It fails as Run would if input or positions are gone, or if a source reads a table's topic as a stream.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	if err := o.Graph.CheckResumable(); err != nil {
 		return nil, err
 	}
 	o.complete(ctx)
-	s := o.newPipeline().shard
+	p := o.newPipeline()
+	if err := p.streams.checkAll(ctx); err != nil {
+		return nil, err
+	}
+	s := p.shard
 	s.Log.WarnOfSinkTopics(ctx)
 	if before, err := outputs.Read(ctx, o.Cluster, o.Graph.Name); err == nil { // otherwise no query reads its sinks
 		for _, sink := range outputs.Of(o.Graph).Reshaped(before) {
@@ -151,7 +156,11 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 // it reads the changelog only if the pipeline has changed.
 func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.complete(ctx)
-	return upgrade.Refused(ctx, o.newPipeline().shard, o.State)
+	p := o.newPipeline()
+	if err := p.streams.checkAll(ctx); err != nil {
+		return nil, err
+	}
+	return upgrade.Refused(ctx, p.shard, o.State)
 }
 
 // MixedState returns the operators whose state was built by another version of the pipeline, and would not be rebuilt
@@ -191,6 +200,7 @@ func (o *Options) newPipeline() *Pipeline {
 		ConnectorOf: p.connector,
 	})
 	s.Reads.Locate = p.locate
+	p.streams = newStreamCheck(divided, s.Client)
 	p.shard, p.intakes = s, intake.New(intake.Options{
 		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
 		Running: s.Log.NewFollower().Intakes, AwaitLeadership: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,

@@ -94,7 +94,7 @@ func TestARewindDownstreamNeedsTheInputOfItsWriter(t *testing.T) {
 			defer p.Close()
 			c.must(c.client.EnsureTopics(c.t.Context(), client.TopicSpec{Name: "keyed", Partitions: 1, Configs: map[string]string{"segment.ms": "1000"}}))
 			c.remove("mended_price")
-			c.edit(0, strings.Replace(c.files[0], "topic: orders", "topic: keyed", 1))
+			c.edit(0, strings.Replace(c.files[0], "topic: orders", "topic: {name: keyed, changes: true}", 1))
 			for range 5 {
 				c.must(p.Append("keyed", 0, time.Now().UnixMilli(), []byte("k"), []byte(`{"id":1,"shop":1,"cents":1,"at":0}`)))
 				c.must(p.Flush(c.t.Context()))

@@ -483,7 +483,7 @@ func TestReadersOfATable(t *testing.T) {
 	writer := chainedFile("price", ordersIn, shopTotalsSink, "out: {from: sums, topic: ~-priced}")
 	asTable := chainedFile("report", fmt.Sprintf(shopTotalsIn, ", table: {key: shop}"), "n: {from: sums, aggregate: {by: [cents], compute: {n: count()}}}",
 		"total: {from: sums, topic: ~-total}, n: {from: n, topic: ~-windows}")
-	asStream := chainedFile("pass", fmt.Sprintf(shopTotalsIn, ""), "out: {from: sums, filter: cents > 0}", "out: {from: out, topic: ~-passed}")
+	asStream := chainedFile("pass", "sums: {topic: {name: ~-priced, changes: true}, schema: {shop: int64, cents: int64}}", "out: {from: sums, filter: cents > 0}", "out: {from: out, topic: ~-passed}")
 	inChain(t, 1, []string{writer, asTable}, func(c *chainSite) {
 		c.sell(4)
 		before := time.Now()
@@ -505,13 +505,7 @@ func TestReadersOfATable(t *testing.T) {
 		if got := readers(); !slices.Equal(got, []string{"mended_pass"}) {
 			c.t.Errorf("%q would count rows twice", got)
 		}
-		_, err := PlanRewindDownstream(c.t.Context(), c.mended("price"), before, c.optionsOf)
-		if err == nil || !strings.Contains(err.Error(), "reads the table in topic mended-priced as a stream") {
-			c.t.Errorf("the plan ends with %v", err)
-		}
-		o := c.mended("price")
-		o.State = &StatePolicy{AcceptGap: true}
-		c.must(RewindDownstream(c.t.Context(), o, before, PauseInfo{}, c.optionsOf))
+		c.rewind(before)
 		c.expectMended()
 	})
 }

@@ -19,7 +19,7 @@ import (
 const (
 	keyedTotalsFile = `pipeline: p
 options: {state_partitions: 3}
-sources: {s: {topic: keyed, schema: {v: int64}}}
+sources: {s: {topic: {name: keyed, changes: true}, schema: {v: int64}}}
 operators: {t: {from: s, aggregate: {compute: {total: sum(v)}}}}
 sinks: {o: {from: t, topic: out}}
 `
@@ -205,7 +205,7 @@ func TestCompactionAfterARewindStopsAShard(t *testing.T) {
 // After a rewind, the index knew only the rows that were left. So the next one took a partial window for complete.
 func TestRewindsKeepTheWindowOfACompactedRow(t *testing.T) {
 	const file = `pipeline: p
-sources: {s: {topic: keyed, schema: {at: timestamp(s)}, event_time: {field: at, out_of_order: 0s, idle: never}}}
+sources: {s: {topic: {name: keyed, changes: true}, schema: {at: timestamp(s)}, event_time: {field: at, out_of_order: 0s, idle: never}}}
 operators:
   w: {from: s, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}
 sinks: {o: {from: w, topic: out}}

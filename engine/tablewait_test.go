@@ -182,7 +182,7 @@ func TestAJoinRefusesATableThatLacksVersions(t *testing.T) {
 		"another consumer":         {writer: waits, operators: counted, reader: waits, backlog: true, records: 2, stops: true},
 		"a filter":                 {writer: waits, operators: filtered, reader: waits, backlog: true, records: 2, stops: true},
 		"accepted once":            {writer: waits, operators: filtered, reader: waits, backlog: true, acceptGap: true, records: 2, warns: true},
-		"accepted for good":        {writer: waits, operators: filtered, reader: "idle: 1s", backlog: true, records: 2, warns: true},
+		"the reader does not wait": {writer: waits, operators: filtered, reader: "idle: 1s", backlog: true, records: 2, stops: true},
 		"no version is left out":   {writer: waits, operators: filtered, reader: waits, records: 4},
 		"every version is written": {writer: waits, operators: table, reader: waits, backlog: true, records: 4},
 	} {
@@ -218,6 +218,14 @@ func TestAJoinRefusesATableThatLacksVersions(t *testing.T) {
 				}
 				if got := len(s.readWhole("users")); got != test.records || !test.stops && strings.Contains(said.String(), lacks) != test.warns {
 					t.Errorf("the topic has %d records, and the reader says %q", got, said.String())
+				}
+				if !test.stops {
+					return
+				}
+				for _, acceptGap := range []bool{true, false} { // one run with --accept-gap is enough
+					reader = s.start(fmt.Sprintf(enrichFile, test.reader), Options{State: &StatePolicy{AcceptGap: acceptGap}})
+					time.Sleep(10 * time.Second)
+					s.must(reader.stop())
 				}
 			})
 		})

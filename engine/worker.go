@@ -48,6 +48,7 @@ func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *grou
 func (w *groupMembership) newRunner(s *shard.Shard) *runner {
 	r := &runner{Shard: s, group: w.group, policy: w.policy, rebuilding: &w.rebuilding}
 	s.NewRewindCheck, s.AcceptGap = r.newRewindCheck, w.policy.AcceptGap
+	s.CheckStream = w.streams.checkRead
 	r.leave = func() { w.background.Go(w.leave) }
 	s.Join(w.group, shard.Orders{Stop: w.group.stop, Paused: w.paused, Redrives: w.reporter.RedriveAsked, AfterCommit: r.afterCommit})
 	return r
@@ -165,6 +166,9 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 		return w.createTopics(ctx)
 	}
 	if err := w.waitWhileHeld(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next
+		return err
+	}
+	if err := w.streams.checkAll(ctx); err != nil {
 		return err
 	}
 	err := upgrade.Check(ctx, s, w.policy)

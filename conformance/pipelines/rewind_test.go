@@ -19,7 +19,7 @@ pipeline: rewinding
 options: {state_partitions: 2}
 sources:
   readings:
-    topic: rewinding-in
+    topic: {name: rewinding-in, changes: true}
     schema: {sensor: string, at: timestamp}
     event_time: {field: at, out_of_order: 0s, idle: never}
 operators:

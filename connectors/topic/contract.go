@@ -9,6 +9,7 @@ import (
 var (
 	_ connectors.FindingReader   = findingReader{}
 	_ connectors.LookaheadReader = findingReader{}
+	_ connector.ContentsReader   = findingReader{}
 	_ connector.ForwardingReader = findingReader{}
 	_ connector.WatermarkReader  = findingReader{}
 

@@ -25,6 +25,8 @@ type decoding struct {
 	opens   bool // a decoder is a codec.Opener
 	// undeletable is the error of a table's tombstones if they cannot name their row.
 	undeletable error
+	// newTombstoneKeys is set for a table whose key columns are all in the records' values.
+	newTombstoneKeys func() (*tombstoneKeys, error)
 }
 
 func planDecoding(in connectors.SourceInput) (*decoding, error) {
@@ -48,12 +50,26 @@ func planDecoding(in connectors.SourceInput) (*decoding, error) {
 	if _, ok := values.(codec.Nuller); in.Table && !d.changes && !ok {
 		return nil, spec.Errorf(in.Config.Pos, "format", "the format %s has no rows that are deleted, which a table needs", in.Format.Name)
 	}
-	if _, registered := values.(codec.MessageDecoder); registered && in.Table && !d.changes && keys == nil {
-		d.undeletable = keyInValue(row, in.Key)
+	if in.Table && !d.changes && keys == nil {
+		if err := d.planTombstones(values); err != nil {
+			return nil, err
+		}
 	}
 	_, opens := values.(codec.Opener)
 	d.opens = opens || keys != nil
 	return d, nil
+}
+
+// planTombstones decides how a tombstone names its row, if neither the format nor key_format reads the records' keys.
+func (d *decoding) planTombstones(values codec.Decoder) error {
+	create := func() (*tombstoneKeys, error) { return newTombstoneKeys(d.row, d.tableKey, d.config.Values["zone"]) }
+	keys, err := create()
+	if _, registered := values.(codec.MessageDecoder); keys != nil {
+		d.newTombstoneKeys = create
+	} else if registered {
+		d.undeletable = keyInValue(d.row, d.tableKey)
+	}
+	return err
 }
 
 // keyInValue returns the error of a tombstone if a key column is read from the value, which it lacks.

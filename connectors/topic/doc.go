@@ -18,13 +18,13 @@
 //
 //   - Registration and planning: topic.go, contract.go.
 //   - The source, and the offsets that it reads: source.go, reader.go, end.go, outdated.go, lookahead.go.
-//   - Decoding records and their metadata: decoding.go, record.go.
+//   - Decoding records and their metadata: decoding.go, record.go, tombstones.go.
 //   - How far a reader is behind: lag.go, asof.go.
 //   - Reading records again: replay.go, redecode.go, finder.go.
 //   - Sources that are read through an intake: intake.go.
 //   - The sink: sink.go, chunk.go, topicconfig.go.
 //   - Keys: key.go, keyformat.go, plainkeys.go.
-//   - Headers, including trace contexts and watermarks: headers.go, trace.go, watermarks.go.
+//   - Headers, including trace contexts and watermarks: headers.go, trace.go, watermarks.go, contents.go.
 //   - A sink whose rows choose their topics: router.go, family.go.
 //   - Forwarding records from a source to a sink: forward.go, kept.go.
 //   - Copying a database to topics: copies.go, copywrite.go, copyremoval.go.

@@ -32,6 +32,7 @@ type reader struct {
 	unpacker    codec.Unpacker       // the decoder, if a record holds several rows
 	messages    codec.MessageDecoder // the decoder, if it looks up schemas
 	keys        *keyColumns          // nil: the decoder reads all columns
+	tombstones  *tombstoneKeys       // nil: tombstones need no key columns from the reader
 	propagators tracecontext.Propagators
 	parts       *parts       // nil: only values are read
 	table       bool         // a record without a value deletes a row
@@ -207,6 +208,8 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		case r.intake && it.Key != nil && !r.takeKey(&it.Record):
 		case r.intake && it.Value != nil && len(bytes.TrimSpace(it.Value)) == 0:
 			halt = r.addBlank(ctx, &it.Record)
+		case it.Value == nil && r.tombstones.awaitsSample():
+			halt = errSampleFirst
 		case r.unpacker != nil && it.Value != nil:
 			halt = r.addRows(ctx, it.Record, r.unpacker.Unpack)
 		default:
@@ -264,6 +267,9 @@ func (r *reader) describe(rec *record.Record) {
 		r.kept.add(rec, rec.Value == nil && !r.takesNull)
 	}
 	if r.table {
+		if rec.Value != nil {
+			r.tombstones.note(rec.Key, len(r.back))
+		}
 		r.back = append(r.back, rec.Value == nil)
 		if r.keys != nil {
 			r.keys.keep()
@@ -349,6 +355,11 @@ func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 	if r.changes != nil {
 		return r.changes.DecodeRecord(rec.Key, rec.Value)
 	}
+	if rec.Value == nil && r.tombstones != nil {
+		if err := r.tombstones.decode(rec.Key, r.watermarks.contents); err != nil {
+			return err
+		}
+	}
 	if rec.Value == nil {
 		r.decoder.(codec.Nuller).DecodeNull() // see takesTombstones
 		return nil
@@ -376,6 +387,7 @@ func (r *reader) decoded() *connectors.Read {
 	if r.keys != nil {
 		b = r.keys.join(b)
 	}
+	b = r.tombstones.complete(b, r.back)
 	b.Pos, b.Traces = &r.pos, r.traces.OrNil()
 	if r.table && r.changes == nil {
 		b.Back = r.back

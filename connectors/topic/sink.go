@@ -27,8 +27,9 @@ type sink struct {
 	traces         traceEncoder
 	chunk          chunk
 	watermarks     *watermarkHeaders // nil: batches carry no watermark
-	hashes         []uint64          // see MarkProvisional
-	forwarding     *forwarding       // nil: each row makes a new record
+	contents       contents
+	hashes         []uint64    // see MarkProvisional
+	forwarding     *forwarding // nil: each row makes a new record
 }
 
 // newTopicSink returns the sink of one topic.
@@ -90,6 +91,7 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 	_, w.takesHeaders = out.(connectors.HeaderWriter)
 	s.chunk.reset() // an encoder may have panicked
 	w.beginHeaders(now)
+	w.batchHeader = w.contentsHeader(now)
 	if s.writesOldTimes || w.versions {
 		w.oldestMs = s.config.oldest(s.topic, now)
 	}
@@ -124,6 +126,7 @@ type batchWrite struct {
 	versions     bool        // see sinkwatermark.Versions
 	nulls        nullEncoder // the encoder, if it is one
 	rowError     func(row int32, err error)
+	batchHeader  func() client.Header // see contentsHeader
 
 	partitions, keyless int32
 	nowMs, oldestMs     int64
@@ -136,7 +139,7 @@ type batchWrite struct {
 func (w *batchWrite) encode(row int32) (err error) {
 	b, c := w.batch, &w.chunk
 	m := &c.messages[c.n]
-	*m = client.Message{Partition: w.keyless, TimestampMs: w.nowMs} // a nil value is a tombstone
+	*m = client.Message{Partition: w.keyless, TimestampMs: w.nowMs, BatchHeader: w.batchHeader} // a nil value is a tombstone
 	deleted := b.Back != nil && b.Back[row]
 	switch {
 	case b.EventTime == nil:

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
@@ -39,6 +40,9 @@ type source struct {
 	env        connectors.Env
 	partitions atomic.Int32
 	skipping   skipping
+
+	newTombstoneKeys func() (*tombstoneKeys, error) // nil if tombstones need no key columns from the source
+	visibleWriters   sync.Map                       // the pipelines that have passed describeWriter
 
 	transactions openTransactions // only Lag changes them
 
@@ -142,6 +146,11 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 		return nil, err
 	}
 	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), decoder: d, keys: keys, batchRows: s.readRows(), stopAfterMs: math.MaxInt64}
+	if s.newTombstoneKeys != nil {
+		if r.tombstones, err = s.newTombstoneKeys(); err != nil {
+			return nil, err
+		}
+	}
 	r.usualRows = r.batchRows
 	r.outdated = s.skipping.records()
 	r.changes, _ = d.(codec.ChangeDecoder)

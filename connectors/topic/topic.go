@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
@@ -59,6 +60,8 @@ var SourceSpec = &connectors.SourceSpec{
 			Doc: "`latest` makes the source bounded: a run reads what was committed when it began"},
 		{Name: "batch_rows", Type: spec.Int, Default: "4096", Min: "1", Max: "65536",
 			Doc: "the maximum number of rows per batch: smaller batches cost more per row"},
+		{Name: connector.ChangesOption, Type: spec.Boolean, Default: "false", Example: "true",
+			Doc: "reads the topic of a table as a stream, in which every version of a row counts"},
 		keyFormatField("for a `table`, the format of the records' keys, which then give its key columns"),
 	},
 	Formats:     readFormats,
@@ -120,20 +123,26 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if fault != nil {
 		return nil, fault
 	}
+	if changes := in.Config.Values[connector.ChangesOption]; changes.Bool && in.Table {
+		e := spec.Errorf(changes.Pos, "conflict", "changes reads the topic as a stream, but the source is a table")
+		e.Hint = "remove changes or table"
+		return nil, e
+	}
 	d, err := planDecoding(in)
 	if err != nil {
 		return nil, err
 	}
 	bounded := in.Config.Values["end"].Text == "latest"
 	plan := &connectors.SourcePlan{
-		Schema: d.row, Bounded: bounded, Origin: Origin(name), Topic: name, Changes: d.changes || d.keys != nil, RowOptions: []string{keyFormatOption},
+		Schema: d.row, Bounded: bounded, Origin: Origin(name), Topic: name, RowOptions: []string{keyFormatOption},
+		Changes: d.changes || d.keys != nil || d.newTombstoneKeys != nil,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
 				return d.prepared(ctx, env.Codec(name), want, codec.Open)
 			}
 			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), open)
 			s.table = in.Table
-			s.undeletable = d.undeletable
+			s.undeletable, s.newTombstoneKeys = d.undeletable, d.newTombstoneKeys
 			s.bounded = bounded
 			if s.within, _ = connectors.Service[Range](env); bounded && s.within.Until != nil {
 				s.ends.Store(&s.within.Until)
@@ -238,13 +247,14 @@ func planEncoding(in connectors.SinkInput) (newTopicSink, error) {
 	if err != nil {
 		return nil, err
 	}
+	contents := planContents(in, keys)
 	return func(env connectors.Env, name string) (*sink, error) {
 		e, err := newEncoder(env.Logger)
 		if err != nil {
 			return nil, err
 		}
 		s := newSink(name, e, headers)
-		s.env = env.Codec(name)
+		s.env, s.contents = env.Codec(name), contents
 		s.key, err = newKeys()
 		return s, err
 	}, nil

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,7 +13,6 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -61,6 +61,9 @@ func (w *batchWrite) beginHeaders(now time.Time) {
 	}
 	t.tag, w.hasHeaders = t.next(w.forwarding.keepsApart(w.partitions))
 	isTable := t.tag.Order.Flags&sinkwatermark.Table != 0
+	if isTable || w.contents.text.IsTable() {
+		t.tag.Contents = w.contents.text
+	}
 	w.versions = t.tag.Order.Flags&sinkwatermark.Versions != 0
 	w.hasHeaders = w.hasHeaders && (isTable || w.batch.EventTime != nil)
 	// The reader of a table that compaction overtakes has lost versions anyway.
@@ -98,6 +101,8 @@ type readHeaders struct {
 	found  []sinkwatermark.Batch
 	unseen [][]byte // the batches of the fetch that it has not entered
 	end    int64    // the offset after the last one that it has
+
+	contents sinkwatermark.Contents // of all batches so far
 }
 
 // beginFetch makes the reader's records begin with the whole first batch, whose watermark header may precede the position.
@@ -117,6 +122,9 @@ func (t *readHeaders) enter(first *record.Record) {
 		}
 	}
 	for all := first.Headers(); all.Next(); {
+		if string(all.Key) == sinkwatermark.ContentsHeader && string(all.Value) != string(t.contents) {
+			t.contents = t.contents.Then(sinkwatermark.ContentsIn(all.Key, all.Value))
+		}
 		if string(all.Key) != sinkwatermark.Header {
 			continue
 		}
@@ -129,7 +137,7 @@ func (t *readHeaders) enter(first *record.Record) {
 		if continues { // the header is on an earlier record
 			batch.First--
 		}
-		t.found = append(t.found, batch)
+		t.found, t.contents = append(t.found, batch), t.contents.Then(tag.Holds())
 		return
 	}
 }
@@ -142,19 +150,47 @@ func (t *readHeaders) keepFrom(offset int64) {
 // WatermarkHeaders implements connector.WatermarkReader.
 func (r *reader) WatermarkHeaders() []sinkwatermark.Batch { return r.watermarks.found }
 
+// CheckWriter implements connector.WatermarkSource.
+func (s *source) CheckWriter(ctx context.Context, pipeline string) error {
+	if _, passed := s.visibleWriters.Load(pipeline); passed {
+		return nil
+	}
+	return s.describeWriter(ctx, pipeline)
+}
+
+// describeWriter asks whether the source may describe a pipeline's group, and the topics under which that pipeline
+// commits. The log leaves a hidden topic out of the group's offsets, and reports no error.
+func (s *source) describeWriter(ctx context.Context, pipeline string) error {
+	_, err := s.client.FetchOffsets(ctx, pipeline, false)
+	for _, topic := range connector.CommitTopics(pipeline) {
+		if err == nil || errors.Is(err, client.ErrUnknownTopic) {
+			_, err = s.client.DescribeTopic(ctx, topic)
+		}
+	}
+	switch {
+	case errors.Is(err, client.ErrNotAuthorized):
+		_, passed := s.visibleWriters.Load(pipeline)
+		return &connector.WriterDenied{Pipeline: pipeline, Revoked: passed, Cause: err}
+	case err != nil && !errors.Is(err, client.ErrUnknownTopic):
+		return err
+	}
+	s.visibleWriters.Store(pipeline, true)
+	return nil
+}
+
 // CommitID implements connector.WatermarkSource. It waits for a pending commit, whose records may be visible already.
 func (s *source) CommitID(ctx context.Context, pipeline string) (id string, err error) {
 	offsets, err := s.client.FetchOffsets(ctx, pipeline, true)
-	if errors.Is(err, client.ErrNotAuthorized) {
-		return "", nil
-	}
 	var last uint64
-	for _, suffix := range []string{topicname.SplitsSuffix, topicname.ShardsSuffix} {
-		metadata := offsets[client.TopicPartition{Topic: pipeline + suffix}].Metadata
+	for _, topic := range connector.CommitTopics(pipeline) {
+		metadata := offsets[client.TopicPartition{Topic: topic}].Metadata
 		var epoch uint64
 		if _, foreign := fmt.Sscanf(metadata, "v1 %d", &epoch); foreign == nil && epoch > last {
 			last, id = epoch, metadata
 		}
+	}
+	if id == "" { // the pipeline is gone, unless ACLs hide it
+		err = cmp.Or(s.describeWriter(ctx, pipeline), err)
 	}
 	return id, err
 }

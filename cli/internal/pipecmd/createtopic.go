@@ -19,12 +19,15 @@ func guessTopic(ctx context.Context, cl *client.Client, registry codec.Registry,
 		name = topic
 		records, whole, err = infer.FirstRecords(ctx, cl, name)
 	}
+	compacted, _ := infer.Compacted(ctx, cl, name) // the user may not be allowed to know
+	table := infer.HoldsTable(records, compacted)
 	switch empty := err == nil && len(records) == 0 || errors.Is(err, client.ErrUnknownTopic); {
 	case empty && infer.HasSubject(ctx, registry, name) || err == nil && infer.Framed(records):
-		compacted, _ := infer.Compacted(ctx, cl, name) // the user may not be allowed to know
-		source, err = infer.Registered(ctx, registry, name, records, whole, compacted)
+		source, err = infer.Registered(ctx, registry, name, records, whole, table)
 	case err != nil:
 		return nil, err
+	case table:
+		source, err = infer.Table(ctx, name, records, whole)
 	default:
 		source, err = infer.Topic(ctx, name, records, whole)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/log/client"
 )
@@ -110,6 +111,9 @@ func (a Needs) CheckTopics(have map[string]client.TopicRights) error {
 // Explain adds the missing ACLs to an authorization error. have is nil if the topics' rights are unknown. joined is
 // whether the worker has already used its group and its transactional ID.
 func (a Needs) Explain(cause error, have map[string]client.TopicRights, joined bool) *RightsMissing {
+	if denied, ok := errors.AsType[*connector.WriterDenied](cause); ok {
+		return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, Cause: cause, permissions: toDescribe(denied.Pipeline)}
+	}
 	var permissions []permission
 	if have != nil {
 		permissions = a.missingOnTopics(have, cause)
@@ -125,6 +129,15 @@ func (a Needs) Explain(cause error, have map[string]client.TopicRights, joined b
 		}
 	}
 	return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, Cause: cause, permissions: permissions}
+}
+
+// toDescribe returns the ACLs with which a reader sees the commits of an upstream pipeline.
+func toDescribe(pipeline string) []permission {
+	permissions := []permission{{"describe", "group", pipeline}}
+	for _, topic := range connector.CommitTopics(pipeline) {
+		permissions = append(permissions, permission{"describe", "topic", topic})
+	}
+	return permissions
 }
 
 // withMembership adds the group and transactional ID ACLs, which cannot be checked before use.

@@ -69,6 +69,8 @@ type Env struct {
 	RewindStamp func(sink *dsl.Node) int64
 	// CheckRewind fails if the pipeline has read records that a rewind has outdated. It can be nil.
 	CheckRewind RewindCheck
+	// CheckStream fails if a source reads a table's topic as a stream. It is set if CheckRewind is.
+	CheckStream StreamCheck
 	// AcceptGap is --accept-gap. It lets a join continue with a table whose upstream pipeline has left out versions.
 	AcceptGap bool
 

@@ -321,7 +321,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	s.stats.In.Add(counted) // first, because the error rate is relative to it
 	s.beginRead()
-	if err := s.checks.check(ctx); err != nil {
+	if err := s.checks.check(ctx, counted); err != nil {
 		return fmt.Errorf("source %s: %w", s.node.Name, err)
 	}
 	if rd.Warning != "" {

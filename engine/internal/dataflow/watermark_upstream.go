@@ -2,6 +2,7 @@ package dataflow
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -45,8 +46,8 @@ func (b *Builder) upstreamPollerOf(n *dsl.Node, source connectors.Source) *upstr
 	return b.pollers[n]
 }
 
-// run asks about the upstream pipelines that splits wait for, until ctx ends. It ignores errors, since the splits' readers
-// report a log that cannot be reached.
+// run asks about the upstream pipelines that splits wait for, until ctx ends. It fails if ACLs hide such a pipeline,
+// and ignores other errors, since the splits' readers report a log that cannot be reached.
 func (u *upstreamPoller) run(ctx context.Context) error {
 	for {
 		select {
@@ -58,7 +59,9 @@ func (u *upstreamPoller) run(ctx context.Context) error {
 		wanted := u.writers.TakeWanted()
 		u.shared.unlock()
 		for _, writer := range wanted {
-			_, _ = u.ask(ctx, writer)
+			if _, err := u.ask(ctx, writer); isWriterDenied(err) {
+				return err
+			}
 		}
 		if err := wait.For(ctx, askEvery); err != nil {
 			return nil
@@ -97,7 +100,15 @@ func (s *splitTask) askUpstream(ctx context.Context) error {
 	if !waits {
 		return nil
 	}
-	answer, _ := s.time.upstream.ask(ctx, writer)
+	answer, err := s.time.upstream.ask(ctx, writer)
+	if isWriterDenied(err) {
+		return err
+	}
 	s.time.FollowAnswer(answer, eventtime.Read{Partition: s.split.Partition, Position: s.position})
 	return s.sendWatermark()
+}
+
+func isWriterDenied(err error) bool {
+	_, denied := errors.AsType[*connector.WriterDenied](err)
+	return denied
 }

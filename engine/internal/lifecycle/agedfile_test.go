@@ -149,7 +149,7 @@ func (f blueprint) String() string {
 	var text strings.Builder
 	text.WriteString("sources:\n")
 	for _, name := range f.sources() {
-		connector := fmt.Sprintf("topic: {name: %s, start: %s}", f.place(name), map[bool]string{false: "earliest", true: "latest"}[f.latest])
+		connector := fmt.Sprintf("topic: {name: %s, start: %s, changes: true}", f.place(name), map[bool]string{false: "earliest", true: "latest"}[f.latest])
 		if f.bounded {
 			connector = fmt.Sprintf("file: '%s/*.json'", f.place(name))
 		}

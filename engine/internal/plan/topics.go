@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
@@ -105,6 +106,23 @@ func (p *Plan) ForwardedTo(topic string) (sources []string) {
 		}
 	}
 	return sources
+}
+
+// NeedsStreamTopic reports whether a source would count every version of a row if its topic held a table, and has not
+// asked for that. Records that are only forwarded count nowhere.
+func (p *Plan) NeedsStreamTopic(source *dsl.Node) bool {
+	changes, hasOption := source.Config.Values[connector.ChangesOption]
+	if !hasOption || changes.Bool || connectors.LogTopic(source.Source) == "" || p.IsTableSource(source) {
+		return false
+	}
+	if source.Forwards == nil {
+		return true
+	}
+	return slices.ContainsFunc(p.Graph.Nodes, func(n *dsl.Node) bool {
+		return n.Forwards == nil && slices.ContainsFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool {
+			return e.From != nil && e.Port != ErrorsPort && slices.Contains(e.From.Forwards, connectors.LogTopic(source.Source))
+		})
+	})
 }
 
 func topicOf(n *dsl.Node) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
@@ -119,6 +120,8 @@ func nextAction(err error, s situation) action {
 		return rejoin // a backfill cannot rejoin, but the shard that has started it can
 	case regrouped:
 		return retry
+	case is[*connector.WriterDenied](err) && !as[*connector.WriterDenied](err).Revoked:
+		return reportDenial // only a record shows that the right is needed, so epochs may have committed without it
 	case errors.Is(err, client.ErrNotAuthorized):
 		return afterDenial(s)
 	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && s.timedOut:

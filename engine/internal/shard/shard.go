@@ -92,8 +92,9 @@ type Shard struct {
 	Journals map[string]map[string]*arrivals.Journal
 	// ExchangeBytes is the memory budget of all inboxes.
 	ExchangeBytes int64
-	// NewRewindCheck and AcceptGap supply the fields of dataflow.Env. A worker sets them, and a backfill does not.
+	// NewRewindCheck, CheckStream and AcceptGap supply the fields of dataflow.Env. A worker sets them, and a backfill does not.
 	NewRewindCheck func() dataflow.RewindCheck
+	CheckStream    dataflow.StreamCheck
 	AcceptGap      bool
 
 	Owner      *ownership.Owner
@@ -267,7 +268,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	}
 	return dataflow.Env{
 		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index,
-		RewindStamp: s.Last.RewindStamp, CheckRewind: checkRewind, AcceptGap: s.AcceptGap,
+		RewindStamp: s.Last.RewindStamp, CheckRewind: checkRewind, CheckStream: s.CheckStream, AcceptGap: s.AcceptGap,
 		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.SinkWatermarks },
 		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, OpenLateTopic: s.lateOpener(),

@@ -228,9 +228,6 @@ func (r *rewind) planChainInputs() {
 			r.refuse(n, "it cannot skip the outdated records of topic %s; use the connector topic", in.Topic)
 		}
 		switch table := r.plan.IsTableSource(n); {
-		case in.Table && !table:
-			cause := fmt.Sprintf("source %s reads the table in topic %s as a stream", n.Name, in.Topic)
-			r.requireAcceptGap(newGap(cause, columnar.MaxTime), "it would take each row that is set back for a new one, and each deleted key for an error")
 		case table && r.plan.JoinsByTime(n) && (n.RecordTimes || n.EventTime == nil):
 			cause := fmt.Sprintf("source %s dates its table by the timestamps of records, and those that are written again get the present time", n.Name)
 			r.requireAcceptGap(newGap(cause, columnar.MaxTime), "earlier rows would be joined with older versions")

@@ -1,5 +1,8 @@
 package connector
 
+// ChangesOption is the option with which a topic source asks for the changes in a table's topic.
+const ChangesOption = "changes"
+
 // TableTopicConfigs returns the settings of a topic that is created for a table's sink.
 //
 // Compaction skips the active segment, which by default stays open for a week, so a

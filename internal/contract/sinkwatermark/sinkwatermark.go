@@ -42,13 +42,18 @@ type HeaderValue struct {
 	Order     Order
 	// Rewind is the stamp of the last rewind that has outdated records of the topic, or 0.
 	Rewind int64
+	// Contents is "" if the flags imply it, and in the headers of earlier releases; see Holds.
+	Contents Contents
 }
 
 // Append encodes the value.
 func (t HeaderValue) Append(dst []byte) []byte {
 	dst = t.Order.append(appendNumbers(t.Writer.append(dst), t.Watermark, t.Time))
-	if t.Rewind != 0 {
+	if t.Rewind != 0 || t.Contents != "" {
 		dst = appendNumbers(dst, t.Rewind)
+	}
+	if t.Contents != "" {
+		dst = append(append(dst, ' '), t.Contents...)
 	}
 	return dst
 }
@@ -63,6 +68,7 @@ func ParseHeaderValue(value []byte) (t HeaderValue, ok bool) {
 	if !f.numbers(&t.Rewind) {
 		t.Rewind = 0
 	}
+	t.Contents = Contents(f.next())
 	return t, true
 }
 

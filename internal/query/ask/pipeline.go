@@ -100,6 +100,7 @@ func withChecksum(name string, parts ...any) string {
 
 func (w *pipelineWriter) sourceText() string {
 	s := *w.declared
+	s.Changes = w.topic != nil && w.topic.byRecordKey && s.Key == nil
 	switch column, text := w.chain.TimeColumn, w.chain.Time; {
 	case !w.windows && !w.timed:
 		s.Time = nil
@@ -112,9 +113,6 @@ func (w *pipelineWriter) sourceText() string {
 	}
 	if w.topic != nil && w.canSeek() {
 		s.Start = w.seekTime()
-	}
-	if sink := w.sink(); sink != nil && !sink.Table && s.Key != nil {
-		return s.YAML() + "# This topic has no tombstones, so ignore lint's warning table-deletes.\n"
 	}
 	if s.LeavesOutMisfits() {
 		return s.YAML() + "on_error: drop # totals and names do not fit the schema\n"

@@ -49,6 +49,7 @@ type Source struct {
 	Columns  []*Column           // of a log: the fields that Column.Expr extracts
 	Key      []string            // set if the source is a table
 	Record   []connectors.Option // columns from the parts of a topic's records
+	Changes  bool                // it reads the topic of a table as a stream
 	Start    time.Time           // where to begin in a topic; zero for its first record
 	Time     *Time               // nil if the rows have none
 	Filter   string              // an expression that leaves out rows of totals, or ""

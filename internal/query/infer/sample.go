@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/text/yamltext"
 )
 
@@ -24,6 +25,7 @@ type Record struct {
 	KeySchema, ValueSchema []byte // see codec.Message
 	Partition              int32
 	Offset, TimeMs         int64
+	Contents               sinkwatermark.Contents // what its headers state
 }
 
 // sample is the start of a topic, or of a file with a record for each line.

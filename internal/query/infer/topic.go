@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/framed"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
@@ -19,6 +22,40 @@ var errSampleFull = errors.New("the sample is full")
 func Compacted(ctx context.Context, cl *client.Client, topic string) (bool, error) {
 	configs, err := cl.TopicConfigs(ctx, topic)
 	return strings.Contains(configs["cleanup.policy"], "compact"), err
+}
+
+// HoldsTable reports whether a pipeline would take a topic with these records for the topic of a table.
+func HoldsTable(records []Record, compacted bool) bool {
+	contents := contentsOf(records)
+	return contents.IsTable() || contents == "" && compacted
+}
+
+func contentsOf(records []Record) (contents sinkwatermark.Contents) {
+	for _, r := range records {
+		contents = contents.Then(r.Contents)
+	}
+	return contents
+}
+
+// Table is like Topic, for the topic of a table. The key is that of the writer's headers, or else the records' key.
+func Table(ctx context.Context, name string, records []Record, whole bool) (*Source, error) {
+	s, err := guess(&sample{topic: name, records: slices.DeleteFunc(slices.Clone(records), isTombstone), whole: whole})
+	if err != nil {
+		return nil, err
+	}
+	if s.Key == nil {
+		s.keyBy(contentsOf(records))
+	}
+	return s, s.Check(ctx)
+}
+
+func (s *Source) keyBy(contents sinkwatermark.Contents) {
+	format, key := contents.Key()
+	if format != sinkwatermark.TextKeys || key == nil || slices.ContainsFunc(key, func(name string) bool { return s.column(name) == nil }) {
+		key = []string{s.FreeName("record_key")}
+		s.Record = append(s.Record, connectors.Option{Name: key[0], Value: "key"})
+	}
+	s.Key, s.Time = key, nil // a table's rows are in no order of time
 }
 
 // HasSubject reports whether the registry has a schema for a topic's values.
@@ -61,6 +98,9 @@ func ReadRecords(ctx context.Context, cl *client.Client, from, to logrange.Offse
 		kept := Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Partition: tp.Partition, Offset: r.Offset, TimeMs: r.Timestamp}
 		keySchema, valueSchema := framed.Headers(&r.Record)
 		kept.KeySchema, kept.ValueSchema = bytes.Clone(keySchema), bytes.Clone(valueSchema)
+		for all := r.Headers(); all.Next(); {
+			kept.Contents = kept.Contents.Then(sinkwatermark.ContentsIn(all.Key, all.Value))
+		}
 		records = append(records, kept)
 		return nil
 	})

@@ -34,6 +34,9 @@ func (s *Source) YAML() string {
 			start = s.Start.UTC().Format(time.RFC3339)
 		}
 		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: %s # or latest, to read only new records\n", yamltext.Scalar(s.Topic), start)
+		if s.Changes {
+			b.WriteString("  changes: true # every version of a row counts\n")
+		}
 		if s.keyFormat != "" && s.Key != nil {
 			fmt.Fprintf(&b, "  key_format: %s # the records' keys give the table's, so a tombstone deletes its row\n", s.keyFormat)
 		}

@@ -34,6 +34,9 @@ var (
 // manyTables stands for the source of a copied database, and is the name of no component.
 const manyTables = ".tables"
 
+// forwardsRecords begins the Unreadable of a sink that forwards, in the records of all releases.
+const forwardsRecords = "it forwards records"
+
 // Outputs is the record's value.
 type Outputs struct {
 	Pipeline string      `json:"-"`
@@ -86,6 +89,9 @@ type Sink struct {
 	// Unreadable says why the log alone does not give the rows back.
 	Unreadable string `json:"unreadable,omitempty"`
 }
+
+// Forwards reports whether the sink forwards the records of other topics.
+func (s *Sink) Forwards() bool { return strings.HasPrefix(s.Unreadable, forwardsRecords) }
 
 // Copy is a sink that writes a topic for each table. Those come and go, so only the log can list them.
 type Copy struct {
@@ -148,10 +154,10 @@ func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
 		s.Unreadable = "the values of its records do not have all its columns"
 	}
 	if n.Forwards != nil {
-		s.Unreadable = "it forwards records rather than writing rows"
+		s.Unreadable = forwardsRecords + " rather than writing rows"
 	}
 	if n.Forwards != nil && s.Format != "" {
-		s.Unreadable = "it forwards records, tombstones too, which only a query of the topic " + s.Topic + " reads"
+		s.Unreadable = forwardsRecords + ", tombstones too, which only a query of the topic " + s.Topic + " reads"
 	}
 	return s
 }

@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/internal/text/yamltext"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// streamCheck refuses a source that reads a table's topic as a stream, since every version of a row would count. It
+// looks at three things, in this order:
+//
+//  1. The headers of the records, which a sink writes for a table, and for a stream in a compacted topic.
+//  2. The sinks that other pipelines describe in their status topics, for the records of earlier releases.
+//  3. The topic's cleanup.policy, for the records of other producers.
+//
+// An empty topic can still become either, so its first records are checked again. So is every batch with a table's
+// header. The check is safe for concurrent use.
+type streamCheck struct {
+	plan   *plan.Plan
+	client *client.Client
+
+	lock   wait.Lock
+	passed map[*dsl.Node]bool // the sources whose topics have records, and hold streams
+}
+
+func newStreamCheck(p *plan.Plan, c *client.Client) *streamCheck {
+	return &streamCheck{plan: p, client: c, lock: wait.NewLock(), passed: map[*dsl.Node]bool{}}
+}
+
+// checkAll checks the last records of each source's topic.
+func (c *streamCheck) checkAll(ctx context.Context) error {
+	for _, f := range c.plan.Sources {
+		if !c.plan.NeedsStreamTopic(f.Head) {
+			continue
+		}
+		contents, hasRecords, err := overview.LastContents(ctx, c.client, connectors.LogTopic(f.Head.Source))
+		if err == nil {
+			err = c.check(ctx, f.Head, contents, hasRecords)
+		}
+		if err != nil {
+			return fmt.Errorf("source %s: %w", f.Head.Name, err)
+		}
+	}
+	return nil
+}
+
+// checkRead is the dataflow.StreamCheck.
+func (c *streamCheck) checkRead(ctx context.Context, source *dsl.Node, contents sinkwatermark.Contents) error {
+	return c.check(ctx, source, contents, true)
+}
+
+func (c *streamCheck) check(ctx context.Context, source *dsl.Node, contents sinkwatermark.Contents, hasRecords bool) error {
+	if format, _ := contents.Key(); format != "" {
+		return readAsStream(source, "a pipeline writes a table to it", contents)
+	}
+	if !c.lock.Acquire(ctx) {
+		return context.Cause(ctx)
+	}
+	defer c.lock.Release()
+	if c.passed[source] && !contents.IsTable() {
+		return nil
+	}
+	topic := connectors.LogTopic(source.Source)
+	writer, described, err := c.describedContents(ctx, topic)
+	switch {
+	case err != nil:
+		return err
+	case described.IsTable():
+		return readAsStream(source, "pipeline "+writer+" writes a table to it", described)
+	case contents.IsTable():
+		return readAsStream(source, "a pipeline writes a table to it", contents)
+	case hasRecords && contents == "" && described == "":
+		configs, err := c.client.TopicConfigs(ctx, topic)
+		if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
+			return fmt.Errorf("find out whether topic %s is compacted: %w", topic, err)
+		}
+		if strings.Contains(configs["cleanup.policy"], "compact") {
+			return readAsStream(source, "it is compacted, as the topic of a table is", "")
+		}
+	}
+	c.passed[source] = hasRecords
+	return nil
+}
+
+// describedContents returns what other pipelines write to a topic, and the writer's name if that is a table. It cannot
+// see the pipelines that ACLs hide. A sink that forwards records can write either kind.
+func (c *streamCheck) describedContents(ctx context.Context, topic string) (writer string, contents sinkwatermark.Contents, err error) {
+	pipelines, err := ListPipelines(ctx, c.client.Cluster())
+	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
+		return "", "", fmt.Errorf("list the pipelines: %w", err)
+	}
+	for _, name := range slices.DeleteFunc(pipelines, func(name string) bool { return name == c.plan.Graph.Name }) {
+		described, err := outputs.Read(ctx, c.client.Cluster(), name)
+		if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
+			continue
+		} else if err != nil {
+			return "", "", fmt.Errorf("find the writers of topic %s: %w", topic, err)
+		}
+		for _, sink := range described.Sinks {
+			switch {
+			case sink.Topic != topic || sink.Forwards():
+			case sink.Table:
+				return name, sinkwatermark.TableOf(sinkwatermark.TextKeys, sink.Key), nil
+			default:
+				contents = sinkwatermark.Stream
+			}
+		}
+	}
+	return "", contents, nil
+}
+
+// readAsStream returns the refusal of a source, with the lines for both ways to read its topic.
+func readAsStream(source *dsl.Node, evidence string, contents sinkwatermark.Contents) error {
+	topic := connectors.LogTopic(source.Source)
+	format, key := contents.Key()
+	action, lines := "give the source", []string{"record: {record_key: key}", "table: {key: record_key}"}
+	if len(key) > 0 {
+		var names, undeclared []string
+		for _, column := range key {
+			names = append(names, yamltext.Scalar(column))
+			if source.Schema.Index(column) < 0 {
+				undeclared = append(undeclared, yamltext.Scalar(column))
+			}
+		}
+		lines = []string{"table: {key: [" + strings.Join(names, ", ") + "]}"}
+		if format != sinkwatermark.TextKeys {
+			lines = append(lines, fmt.Sprintf("topic: {name: %s, key_format: %s}", yamltext.Scalar(topic), yamltext.Scalar(format)))
+		}
+		if undeclared != nil {
+			action = "declare " + strings.Join(undeclared, ", ") + " in the schema, and " + action
+		}
+	}
+	return fmt.Errorf("topic %s is read as a stream, but %s, so every version of a row would count; to read the table, %s\n  %s\n"+
+		"or, to take each change as a row, and each delete as an error row,\n  topic: {name: %s, changes: true}",
+		topic, evidence, action, strings.Join(lines, "\n  "), yamltext.Scalar(topic))
+}
