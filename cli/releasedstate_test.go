@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
+	"github.com/millrace/millrace/internal/testkit/upgradesteps"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -144,7 +145,7 @@ func writeVisits(t *testing.T, dir string, rounds int) {
 	}
 }
 
-// stateArchives returns the archive of a pipeline from each release that has it.
+// stateArchives returns the archive of a pipeline from each release that has it, in a directory from afterUpgradeSteps.
 func stateArchives(t *testing.T, pipeline string) []string {
 	t.Helper()
 	dir, err := filepath.Abs("testdata/state")
@@ -152,7 +153,23 @@ func stateArchives(t *testing.T, pipeline string) []string {
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no release has %s: %v", pipeline, err)
 	}
+	for i, archive := range archives {
+		archives[i] = filepath.Join(afterUpgradeSteps(t, filepath.Dir(archive)), filepath.Base(archive))
+	}
 	return archives
+}
+
+// afterUpgradeSteps returns a copy of a release's directory, whose pipelines have had the changelog's upgrade steps.
+func afterUpgradeSteps(t *testing.T, release string) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), filepath.Base(release))
+	if err := os.CopyFS(dir, os.DirFS(release)); err != nil {
+		t.Fatal(err)
+	}
+	if err := upgradesteps.ApplyToFiles(dir, "*.yaml"); err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }
 
 // stateReleases returns the directories of the releases that have the archives running and ended.

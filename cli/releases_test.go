@@ -32,7 +32,7 @@ func TestDataOfReleasesOpens(t *testing.T) {
 	for _, release := range releases {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Parallel()
-			pipeline := filepath.Join(release, "pipeline.yaml")
+			pipeline := filepath.Join(afterUpgradeSteps(t, release), "pipeline.yaml")
 			old := t.TempDir()
 			unpack(t, filepath.Join(release, "data.tar.gz"), old)
 

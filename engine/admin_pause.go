@@ -174,7 +174,7 @@ func orderOf(why PauseInfo) statuslog.Order {
 // openStatus reads a pipeline's status topic. It creates the topic for a pipeline that only an earlier release has run.
 func openStatus(ctx context.Context, cluster client.Cluster, name string) (*client.Client, *statuslog.Topic, error) {
 	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
-	if !isPipelineName(name) {
+	if !overview.IsPipelineName(name) {
 		return nil, nil, fmt.Errorf("%w %q", ErrUnknownPipeline, name)
 	}
 	err := topic.CatchUp(ctx, c)
@@ -188,9 +188,4 @@ func openStatus(ctx context.Context, cluster client.Cluster, name string) (*clie
 		err = topic.Create(ctx, c)
 	}
 	return c, topic, err
-}
-
-func isPipelineName(name string) bool {
-	topic := name + topicname.StatusSuffix
-	return name != "" && topicname.Valid(topic) && topicname.PipelineOf(topic) == name
 }

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -86,16 +84,12 @@ func namesIn(readers map[string][]string, except string) []string {
 func (d *readerDirectory) writers(ctx context.Context) (map[string][]string, error) {
 	writers := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(d.reads)) {
-		described, err := outputs.Read(ctx, d.cluster, name)
-		if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
-			continue
-		} else if err != nil {
+		topics, err := overview.Writes(ctx, d.cluster, name)
+		if err != nil {
 			return nil, err
 		}
-		for _, sink := range described.Sinks {
-			if !slices.Contains(writers[sink.Topic], name) {
-				writers[sink.Topic] = append(writers[sink.Topic], name)
-			}
+		for _, topic := range topics {
+			writers[topic] = append(writers[topic], name)
 		}
 	}
 	return writers, nil

@@ -6,15 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
@@ -22,34 +17,7 @@ import (
 // ListPipelines returns the sorted names of the pipelines that have run on a cluster, or have failed to start. It finds
 // a pipeline if the caller may describe its status topic, or else both its splits topic and its group.
 func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error) {
-	topics, err := client.New(cluster, client.Options{}).ListTopics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var names, unreported []string
-	for _, t := range topics {
-		if name, ok := strings.CutSuffix(t.Name, topicname.StatusSuffix); ok && isPipelineName(name) {
-			names = append(names, name)
-		} else if name, ok := strings.CutSuffix(t.Name, topicname.SplitsSuffix); ok && isPipelineName(name) {
-			unreported = append(unreported, name)
-		}
-	}
-	if unreported = slices.DeleteFunc(unreported, func(name string) bool { return slices.Contains(names, name) }); len(unreported) > 0 {
-		listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, cluster)
-		if err == nil {
-			err = kerr.ErrorForCode(listed.ErrorCode)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("list groups: %w", err)
-		}
-		for _, g := range listed.Groups {
-			if slices.Contains(unreported, g.Group) {
-				names = append(names, g.Group)
-			}
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	return overview.Pipelines(ctx, cluster)
 }
 
 // ReportFailure records why a pipeline could not be started, for failures before Open; Open and Run report their own.
@@ -60,7 +28,7 @@ func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error
 //
 // If err has a method Advice() string, its result follows the error's text for as long as the error applies.
 func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err error) error {
-	if !isPipelineName(name) {
+	if !overview.IsPipelineName(name) {
 		return fmt.Errorf("%q cannot be the name of a pipeline", name)
 	}
 	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)

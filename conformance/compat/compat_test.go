@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testkit/upgradesteps"
 )
 
 const root = "../.."
@@ -32,6 +33,7 @@ func TestAnswersOfReleases(t *testing.T) {
 			then.runAll()
 
 			now := newSession(t, commit)
+			check(t, upgradesteps.ApplyToFiles(now.tree, "pipeline.example.yaml", "examples/*/*.yaml"))
 			now.program = rig.Program(t)
 			now.goProgram = func(dir string) string { return buildWithToday(t, filepath.Join(now.tree, dir)) }
 			now.runAll()

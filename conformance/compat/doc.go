@@ -8,6 +8,8 @@
 //   - the queries that README and the manual show, on the input in testdata and without --follow
 //   - a query of each example's input file, in every format
 //
+// For today's program, the pipeline files first get the changelog's upgrade steps; see package upgradesteps.
+//
 // Messages on standard error are not compared. allowed_test.go lists each accepted difference with its reason.
 //
 //	.ci/long compat

@@ -68,6 +68,8 @@ type TargetRecord struct {
 	Keys  string `json:"keys,omitempty"`  // a hash; while it is unchanged, the table's state has every key of the target
 	Rows  string `json:"rows,omitempty"`  // the fingerprint, or Refreshing
 	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
+	// Stream is set while the topic may hold the records of a stream that the table replaces; see sink_replaced_streams.go.
+	Stream bool `json:"stream,omitempty"`
 	// Bound tells whether the keys hold their window's "start" or "end". Earlier releases do not record it.
 	Bound string `json:"bound,omitempty"`
 	// KeyFormat names the format of a topic's keys. Earlier releases do not record it.
@@ -150,7 +152,9 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	}
 	for _, n := range c.plan.TableSinks() {
 		id := c.TargetID(n)
-		f.Targets[id] = c.TargetRecord(n)
+		record := c.TargetRecord(n)
+		record.Stream = was.Targets[id].Stream
+		f.Targets[id] = record
 		f.Paths[id] = []string{c.pathBehindResults(n)}
 		if last.Assumes(dsl.Sink, c.StableName(n), id) {
 			f.Assumed = append(f.Assumed, id)
@@ -409,6 +413,7 @@ func (c *Epoch) TargetID(sink *dsl.Node) string {
 func (c *Epoch) BeginRefresh(sink *dsl.Node, sweep bool) {
 	record := c.TargetRecord(sink)
 	record.Rows, record.Sweep = Refreshing, sweep
+	record.Stream = c.HoldsStream(sink)
 	c.Fingerprints.Targets[c.TargetID(sink)] = record
 }
 

@@ -18,18 +18,22 @@ func (l *Log) limitSegmentAge(ctx context.Context) {
 	if !l.seen.add(topic+" "+segmentAgeConfig) || !l.inheritsLongSegments(ctx, topic) {
 		return
 	}
+	if err := l.setTopicConfig(ctx, topic, segmentAgeConfig, age); err != nil && ctx.Err() == nil {
+		l.logger.Info(fmt.Sprintf("the changelog is compacted late, which slows down a restore; run `millrace config set topic/%s %s=%s`", topic, segmentAgeConfig, age), "error", err)
+	}
+}
+
+func (l *Log) setTopicConfig(ctx context.Context, topic, name, value string) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: segmentAgeConfig, Op: kmsg.IncrementalAlterConfigOpSet, Value: &age}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}},
 	}}
 	resp, err := req.RequestWith(ctx, l.client.Cluster())
 	if err == nil && len(resp.Resources) == 1 {
 		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 	}
-	if err != nil && ctx.Err() == nil {
-		l.logger.Info(fmt.Sprintf("the changelog is compacted late, which slows down a restore; run `millrace config set topic/%s %s=%s`", topic, segmentAgeConfig, age), "error", err)
-	}
+	return err
 }
 
 // inheritsLongSegments reports whether a topic is known to inherit the cluster's segment.ms, and that value exceeds

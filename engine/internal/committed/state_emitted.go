@@ -151,6 +151,9 @@ func (c *Epoch) Backfilled(n *dsl.Node, watermark int64) {
 	switch {
 	case n.Op.ReadsClock: // the old state's clock may have been ahead
 		delete(c.emitted, as)
+	case n.Op.Corrected != nil: // the old state may have had final windows
+		delete(c.emitted, as)
+		delete(c.ended, as)
 	case t == nil || watermark == columnar.MaxTime:
 	case watermark == columnar.MinTime:
 		if known {

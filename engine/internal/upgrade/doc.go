@@ -59,10 +59,11 @@
 //	rewind*.go       a rewind, alone or with downstream pipelines
 //	changelog_*.go   scanning the changelog, the switch, and deleting unused state
 //
-// Four files refine the table. A conversion keeps every call that stays, and every final result (convert_plan.go).
+// Five files refine the table. A conversion keeps every call that stays, and every final result (convert_plan.go).
 // A gap also counts if it reaches only values that an edit replaces (gaps_discarded_values.go). An operator that forgets
 // final windows counts as windowed (gaps_forgotten_results.go). The parts of an SQL query follow stricter rules
-// (plan_query_parts.go).
+// (plan_query_parts.go). Windows that change between final and corrected are unfit even if their state is empty
+// (plan_window_kinds.go).
 //
 // # Tests
 //

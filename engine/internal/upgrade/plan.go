@@ -82,6 +82,7 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 	if err != nil {
 		return nil, err
 	}
+	deferToKindChanges(p, all)
 	warnOfMissedChanges(p.past, all)
 	warnOfDiscards(all)
 	rewordParts(p.past, all)

@@ -64,6 +64,8 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		}
 	case p.past.interrupted(n):
 		s.set(unfit, "a rebuild of its state was interrupted")
+	case p.changesKind(n):
+		s.set(unfit, describeKindChange(n))
 	case slices.Contains(p.Recorded.Epoch.Lacking, s.stableName):
 		s.set(unfit, lacksRowsInTransit)
 	case p.last.RetractsOtherRows(columns.former(n), &p.Recorded.Epoch):
@@ -102,7 +104,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 
 // hasDroppedRows reports whether an operator may have had rows even if its state is empty.
 func (p *planner) hasDroppedRows(n *dsl.Node) bool {
-	return p.last.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n) || p.needsEmittedRows(n)
+	return p.last.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n) || p.needsEmittedRows(n) || p.changesKind(n)
 }
 
 func (s *OperatorState) set(c change, reason string) {

@@ -229,6 +229,10 @@ func (r *rebuildPlanner) refuse(s *OperatorState, u *rebuildUnit) {
 		flags += " --accept-gap"
 		reads += remedyOf(u.lost, "; to need no --accept-gap, ")
 	}
+	if r.p.changesKind(s.node) {
+		s.Remedy = r.p.kindRemedies(s.node, flags, reads)
+		return
+	}
 	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.keepStateRemedy(s.node))
 	if len(u.lost) > 0 && u.keepsRecentRows(s.node) {
 		s.Remedy += "; to compute it from the remaining input instead, run " + shell.Rewind(r.p.plan.Graph.Name, "earliest --accept-gap")
@@ -241,6 +245,9 @@ func (r *rebuildPlanner) refuse(s *OperatorState, u *rebuildUnit) {
 func (r *rebuildPlanner) keepStateRemedy(n *dsl.Node) string {
 	if r.p.past.interrupted(n) {
 		return "nothing can bring its old state back"
+	}
+	if r.p.changesKind(n) {
+		return r.p.keepKindRemedy(n)
 	}
 	return r.p.keepStateRemedy()
 }

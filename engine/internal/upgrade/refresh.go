@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
@@ -42,6 +43,8 @@ type refresh struct {
 	// reopens is set if the refresh writes only the open windows, after a rewind or an edit of columns; see
 	// committed.Epoch.Reopened.
 	reopens bool
+	// replacesStream is set if the sink's topic holds final windows as a stream, whose records the refresh deletes.
+	replacesStream bool
 }
 
 func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
@@ -54,6 +57,9 @@ func (r *refresh) begin(p past, rebuild *backfillPlan) {
 		return
 	}
 	p.last.BeginRefresh(r.sink, r.stale == sweepStale)
+	if r.replacesStream {
+		p.last.MarkStream(r.sink)
+	}
 	if r.skips || r.backfills || listsRows(r.sink) {
 		p.last.SetLosses(r.sink, r.losses(p, cmp.Or(r.own, rebuild)))
 	}
@@ -139,6 +145,11 @@ type refresher struct {
 
 func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 	r.epochs = epochs
+	if r.commits.Last.HoldsStream(r.sink) {
+		if err := r.log.ReplaceStream(ctx, r.sink.Sink.Topic); err != nil {
+			return fmt.Errorf("sink %s: replace its final results: %w", r.sink.Name, err)
+		}
+	}
 	began, err := r.log.MarkEnd(ctx, r.sink)
 	if err != nil {
 		return err

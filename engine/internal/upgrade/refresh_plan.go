@@ -59,6 +59,9 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 		if err := checkWindowBound(ctx, p, &s, c); err != nil {
 			return nil, err
 		}
+		if err := p.planCorrectedSink(ctx, &s, c); err != nil {
+			return nil, err
+		}
 		if c.verdict != "" {
 			s.connector = n
 		}
@@ -66,7 +69,7 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 			all = append(all, s)
 		}
 	}
-	return all, nil
+	return append(all, p.planFinalSinks()...), nil
 }
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.

@@ -132,6 +132,9 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 			return nil, err
 		}
 	}
+	if err := r.checkKinds(ctx); err != nil {
+		return nil, err
+	}
 	r.planOperators()
 	r.planSinkEffects(ctx)
 	intakes, err := p.planIntakes(ctx)
@@ -185,6 +188,25 @@ func (r *rewind) describe() *RewindPlan {
 
 func (r *rewind) addEffect(kind dsl.Kind, name, effect string) {
 	r.effects = append(r.effects, RewindEffect{Kind: kind.String(), Name: name, Effect: effect})
+}
+
+// checkKinds refuses windows that change between final and corrected, since only a run deals with the former results in
+// their sinks.
+func (r *rewind) checkKinds(ctx context.Context) error {
+	if !slices.ContainsFunc(r.operators, func(n *dsl.Node) bool { return HasCalls(n) && r.last.LayoutChanged(n) }) {
+		return nil
+	}
+	if r.stored == nil {
+		if err := r.scanChangelog(ctx); err != nil {
+			return err
+		}
+	}
+	for _, n := range r.operators {
+		if r.changesKind(n) {
+			r.refuse(n, "%s; %s; otherwise first run this file, which says what to do about that", describeKindChange(n), r.keepKindRemedy(n))
+		}
+	}
+	return nil
 }
 
 func (r *rewind) planOperators() {

@@ -258,7 +258,7 @@ var Layers = []Placement{
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.
 var Importers = map[string][]string{
 	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta/raftlog", "internal/vfs/pebblefs"},
-	"gopkg.in/yaml.v3":                         {"dsl"},
+	"gopkg.in/yaml.v3":                         {"dsl", "internal/testkit/upgradesteps"},
 	"github.com/twmb/franz-go/pkg/kgo":         {"log/client", "cli/internal/queue"},
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli/internal/remote", "cli/internal/admincmd"},
 	"github.com/twmb/franz-go/pkg/sr":          {"connectors/registryclient"},

@@ -1,0 +1,97 @@
+package overview
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Pipelines implements engine.ListPipelines.
+func Pipelines(ctx context.Context, cluster client.Cluster) ([]string, error) {
+	topics, err := client.New(cluster, client.Options{}).ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var names, unreported []string
+	for _, t := range topics {
+		if name, ok := strings.CutSuffix(t.Name, topicname.StatusSuffix); ok && IsPipelineName(name) {
+			names = append(names, name)
+		} else if name, ok := strings.CutSuffix(t.Name, topicname.SplitsSuffix); ok && IsPipelineName(name) {
+			unreported = append(unreported, name)
+		}
+	}
+	if unreported = slices.DeleteFunc(unreported, func(name string) bool { return slices.Contains(names, name) }); len(unreported) > 0 {
+		listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, cluster)
+		if err == nil {
+			err = kerr.ErrorForCode(listed.ErrorCode)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("list groups: %w", err)
+		}
+		for _, g := range listed.Groups {
+			if slices.Contains(unreported, g.Group) {
+				names = append(names, g.Group)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// IsPipelineName reports whether a pipeline can have a name.
+func IsPipelineName(name string) bool {
+	topic := name + topicname.StatusSuffix
+	return name != "" && topicname.Valid(topic) && topicname.PipelineOf(topic) == name
+}
+
+// UsersOf returns the sorted names of the pipelines that read a topic, and of those whose sinks name it. It lacks the
+// pipelines that ACLs hide from the caller.
+func UsersOf(ctx context.Context, c *client.Client, topic string) (readers, writers []string, err error) {
+	names, err := Pipelines(ctx, c.Cluster())
+	if err != nil {
+		return nil, nil, fmt.Errorf("list the pipelines: %w", err)
+	}
+	for _, name := range names {
+		reads, err := Reads(ctx, c, name)
+		if err != nil {
+			return nil, nil, fmt.Errorf("find the topics that pipeline %s reads: %w", name, err)
+		}
+		if _, has := reads[topic]; has {
+			readers = append(readers, name)
+		}
+		writes, err := Writes(ctx, c.Cluster(), name)
+		if err != nil {
+			return nil, nil, err
+		}
+		if slices.Contains(writes, topic) {
+			writers = append(writers, name)
+		}
+	}
+	return readers, writers, nil
+}
+
+// Writes returns the topics that a pipeline's sinks name. It returns none if their description is missing or hidden.
+func Writes(ctx context.Context, cluster client.Cluster, pipeline string) (topics []string, err error) {
+	described, err := outputs.Read(ctx, cluster, pipeline)
+	if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, sink := range described.Sinks {
+		if !slices.Contains(topics, sink.Topic) {
+			topics = append(topics, sink.Topic)
+		}
+	}
+	return topics, nil
+}

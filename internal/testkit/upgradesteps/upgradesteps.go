@@ -1,0 +1,127 @@
+// Package upgradesteps applies the changelog's upgrade steps to the pipeline file of a release, as a user would who wants
+// the same results as before.
+package upgradesteps
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// insertion is text to put before a character of the file, which is counted from 1.
+type insertion struct {
+	line, column int
+	text         string
+}
+
+// Apply returns a pipeline file that states the options of event time which releases up to v0.3.0 supplied. It only inserts
+// text, so that tests can edit the result as they would the original.
+func Apply(pipeline string) (string, error) {
+	var document yaml.Node
+	if err := yaml.Unmarshal([]byte(pipeline), &document); err != nil || len(document.Content) == 0 {
+		return pipeline, err
+	}
+	var all []insertion
+	if sources := value(document.Content[0], "sources"); sources != nil {
+		for i := 1; i < len(sources.Content); i += 2 {
+			all = append(all, stepsOf(sources.Content[i])...)
+		}
+	}
+	slices.SortFunc(all, func(a, b insertion) int { return cmp.Or(b.line-a.line, b.column-a.column) })
+	lines := strings.Split(pipeline, "\n")
+	for _, in := range all {
+		line := []rune(lines[in.line-1])
+		lines[in.line-1] = string(line[:in.column-1]) + in.text + string(line[in.column-1:])
+	}
+	return strings.Join(lines, "\n"), nil
+}
+
+// ApplyToFiles rewrites the files in a directory that match any of the patterns.
+func ApplyToFiles(dir string, patterns ...string) error {
+	for _, pattern := range patterns {
+		names, err := fs.Glob(os.DirFS(dir), pattern)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if err := applyToFile(filepath.Join(dir, name)); err != nil {
+				return fmt.Errorf("apply the upgrade steps to %s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
+func applyToFile(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	upgraded, err := Apply(string(text))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(upgraded), 0o644)
+}
+
+// stepsOf returns what a source lacks.
+func stepsOf(source *yaml.Node) []insertion {
+	time, isTable := value(source, "event_time"), value(source, "table") != nil
+	mayLag := isTable && value(source, "file") == nil
+	switch {
+	case time == nil && mayLag:
+		return []insertion{prepend(source, "event_time: {idle: 1s}")}
+	case time == nil || value(time, "arrival") != nil:
+		return nil
+	}
+	idle, silence := value(time, "idle"), value(time, "on_silence")
+	var options []string
+	if value(time, "out_of_order") == nil {
+		options = append(options, "out_of_order: 0s")
+	}
+	if mayLag && idle == nil && (silence == nil || silence.Value != "wait") {
+		options = append(options, "idle: 1s")
+	}
+	if silence == nil && (idle == nil || idle.Value != "never") {
+		options = append(options, "on_silence: advance")
+	}
+	if !isTable && value(time, "max_ahead") == nil {
+		options = append(options, "max_ahead: unlimited")
+	}
+	if time.Kind == yaml.ScalarNode {
+		return []insertion{
+			{time.Line, time.Column, "{field: "},
+			{time.Line, time.Column + len([]rune(time.Value)), ", " + strings.Join(options, ", ") + "}"},
+		}
+	}
+	return []insertion{prepend(time, options...)}
+}
+
+// prepend returns the insertion that puts entries before the first one of a mapping.
+func prepend(mapping *yaml.Node, entries ...string) insertion {
+	first := mapping.Content[0]
+	in, separator := insertion{line: first.Line, column: first.Column}, ", "
+	if mapping.Style&yaml.FlowStyle == 0 {
+		separator = "\n" + strings.Repeat(" ", first.Column-1)
+	}
+	for _, entry := range entries {
+		in.text += entry + separator
+	}
+	return in
+}
+
+// value returns the value of a key in a mapping, or nil.
+func value(mapping *yaml.Node, key string) *yaml.Node {
+	for i := 0; mapping.Kind == yaml.MappingNode && i < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return mapping.Content[i+1]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package upgradesteps
+
+import "testing"
+
+func TestApplyStatesTheFormerDefaults(t *testing.T) {
+	got, err := Apply(`sources:
+  short: {topic: a, event_time: at}
+  block:
+    topic: b
+    event_time:
+      field: at # a comment
+      idle: never
+  stated: {topic: c, event_time: {field: at, out_of_order: 5s, on_silence: wait, max_ahead: 1h}}
+  arriving: {topic: d, event_time: {arrival: true}}
+  users: {topic: e, table: id}
+  dated: {topic: f, table: id, event_time: {field: at, out_of_order: 1s}}
+  reference: {file: g.csv, table: id}
+`)
+	const want = `sources:
+  short: {topic: a, event_time: {field: at, out_of_order: 0s, on_silence: advance, max_ahead: unlimited}}
+  block:
+    topic: b
+    event_time:
+      out_of_order: 0s
+      max_ahead: unlimited
+      field: at # a comment
+      idle: never
+  stated: {topic: c, event_time: {field: at, out_of_order: 5s, on_silence: wait, max_ahead: 1h}}
+  arriving: {topic: d, event_time: {arrival: true}}
+  users: {event_time: {idle: 1s}, topic: e, table: id}
+  dated: {topic: f, table: id, event_time: {idle: 1s, on_silence: advance, field: at, out_of_order: 1s}}
+  reference: {file: g.csv, table: id}
+`
+	if got != want || err != nil {
+		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	}
+}
