@@ -92,12 +92,13 @@ func (liveWindow) columns() []string { return []string{"window_end", "k", "id", 
 func (w liveWindow) results(rows []liveRow) (all []liveResult) {
 	windows := w.byEnd(rows)
 	for _, end := range slices.SortedFunc(maps.Keys(windows), time.Time.Compare) {
-		var sum int64
+		var sum, id int64
 		var last liveRow
 		for _, last = range windows[end] {
 			sum += last.v
+			id = max(id, last.id)
 		}
-		all = append(all, liveResult{values{"window_end": end.Format(time.RFC3339Nano), "k": last.k, "id": last.id, "v": sum}, end, last})
+		all = append(all, liveResult{values{"window_end": end.Format(time.RFC3339Nano), "k": last.k, "id": id, "v": sum}, end, last})
 	}
 	return all
 }
