@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 // ownLateTopic gets the late rows of the pipeline main if no sink does.
-const ownLateTopic = "main.late"
+const ownLateTopic = "main" + topicname.LateSuffix
 
 // TestBounds holds law 19.
 func TestBounds(t *testing.T) { playDisorder(t, drawBounds, testseed.Size(12, 100)) }

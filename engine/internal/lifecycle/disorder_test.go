@@ -90,7 +90,7 @@ type sentRow struct {
 	at        time.Time
 	source    string
 	partition int
-	behind    time.Duration // the newest correctly dated row that its source had before; 0 if it is not
+	behind    time.Duration // how much older it is than the newest correctly dated row that its source had before; 0 if it is newer
 }
 
 func (s disorderScenario) play(t *testing.T) *violation {

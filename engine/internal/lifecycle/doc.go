@@ -51,6 +51,11 @@
 //     of the uncut one: no row is late, and a result comes without further input once it is due there. No reader
 //     waits for out_of_order again. Behind a compacted topic, the results count every record that was read or is left.
 //     After a bad deploy, a rewind with --downstream gives the results of the right file, also if it is killed and run again.
+//  18. Without a bound, a pipeline is refused before its first row, or ends with the result of a batch over all rows. That holds
+//     in any order, with any pauses and wrong dates, and through a chain. Results show without further input. A refusal names
+//     a line that ends it, and a window that writes to a topic is not refused.
+//  19. With a bound, no row within it of its source's newest correctly dated row is late, whatever the pauses. Every other row
+//     is counted, or kept once: by the reader of the late rows, by that of the errors, or in the pipeline's own topic.
 //
 // TestLive plays law 16, with sparse partitions, pauses of the input, and workers that stop and catch up.
 //
@@ -63,6 +68,9 @@
 //   - The topic of a table does not grow, since its keys would move.
 //   - A reader is either rewound or has its topic compacted, since a rewind needs the records that it has read.
 //
+// TestCorrections and TestRefusals hold law 18, and TestBounds law 19. Their rows come out of order, after outages, from
+// stalled partitions, and from clocks that are a day or a year wrong. Behind a writer without event time, law 19 only accounts for rows.
+//
 // TestAging plays laws 12 to 15 on scenarios of their own, which last for days. Input is trimmed, compacted or deleted,
 // sources are moved, and the user edits, rewinds and follows the advice of each refusal, with or without consent. With -v
 // it counts the refusals, since they obey every law. Every fourth seed is about operators that forget final windows.
@@ -70,7 +78,7 @@
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
 //
-//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging|TestLive|TestChains' -seeds 5000 -timeout 1h
+//	go test ./engine/internal/lifecycle -run 'TestLaws|TestAging|TestLive|TestChains|TestCorrections|TestBounds' -seeds 5000 -timeout 1h
 //	go test ./engine/internal/lifecycle -seed 17 -seeds 1 -v
 //	go test ./engine/internal/lifecycle -run FaultAtEveryStep -every-step
 //
@@ -78,7 +86,7 @@
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
 //
 // The model gives up where the manual allows several results, and such a scenario is not drawn.
-// Nor is arithmetic on floats and decimals. Only TestLive and TestChains have idle partitions.
+// Nor is arithmetic on floats and decimals. Only laws 16 to 19 have idle partitions.
 //
 // The files, without their suffix _test.go:
 //
@@ -123,6 +131,11 @@
 //	chainstep, chaindeploy, chainshrink           its events, a bad deploy and its rewind, and its smaller scenarios
 //	chaincases                                    histories that once broke it
 //	chainmodel, chaincheck                        its model, and its checks of topics
+//	disorder, disorderdraw                        laws 18 and 19: their world and events, and how a seed draws input and history
+//	corrected, correcteddraw, correctedmodel      law 18: its checks, its pipelines, and its model
+//	refusals                                      law 18 for the pipelines that need a bound
+//	correctedlife                                 laws 1 to 8 for corrected windows
+//	bound                                         law 19
 //	overtaken                                     a worker that starts while another one applies the edit
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios

@@ -22,6 +22,7 @@ type drawer struct {
 	regular    bool // see drawRegularJoin
 	analytic   bool // see drawAnalytic
 	clocked    bool // see drawClockFilter
+	corrected  bool // see drawCorrectedWindow
 	narrow     bool // see drawNarrowEdit
 }
 
@@ -54,6 +55,8 @@ func (d *drawer) drawRest() {
 	d.ports = d.model(len(d.history))
 	for range 1 + d.IntN(6) {
 		switch {
+		case d.corrected && (d.pipeline.nodes == nil || d.oneIn(5)):
+			d.try(8, d.drawCorrectedWindow)
 		case d.relational && d.oneIn(2):
 			d.drawRelational()
 		case d.analytic && d.oneIn(2):
@@ -85,6 +88,9 @@ func (d *drawer) drawRest() {
 	d.drawRemotes()
 	if d.pipeline.workers > 0 {
 		d.drawSkew()
+	}
+	if d.corrected {
+		d.requireCorrections()
 	}
 	d.evaluate()
 }
@@ -202,7 +208,11 @@ func (d *drawer) drawSinks() {
 
 func (d *drawer) addSink(port string) *sink {
 	name := fmt.Sprint("out", len(d.pipeline.sinks)+1)
-	d.pipeline.sinks = append(d.pipeline.sinks, sink{name: name, from: port, connector: pick(d, "topic", "file"), target: name})
+	connector := pick(d, "topic", "file")
+	if d.ports[port].unbound { // a file cannot take a corrected result back
+		connector = "topic"
+	}
+	d.pipeline.sinks = append(d.pipeline.sinks, sink{name: name, from: port, connector: connector, target: name})
 	return &d.pipeline.sinks[len(d.pipeline.sinks)-1]
 }
 

@@ -21,6 +21,9 @@ func (d *drawer) drawEdits() {
 		if d.clocked {
 			kinds = append(kinds, d.changeClockFilter, d.changeClockFilter, d.changeClockFilter)
 		}
+		if d.corrected {
+			kinds = append(kinds, d.changeCorrectedWindow, d.changeCorrectedWindow, d.changeCorrectedWindow)
+		}
 		if d.relational {
 			kinds = append(kinds, d.mergeTable, d.mergeTable, d.mergeTable)
 		}

@@ -49,10 +49,11 @@ type lineage struct {
 
 	guessedTimes bool // event times depend on the order of arrival
 	flushedEarly bool // the input ends once before it is followed
+	unbound      bool // a source has no out_of_order
 }
 
 func (l lineage) and(o lineage) lineage {
-	return lineage{l.grows || o.grows, l.waits || o.waits, l.keyed || o.keyed, l.guessedTimes || o.guessedTimes, l.flushedEarly || o.flushedEarly}
+	return lineage{l.grows || o.grows, l.waits || o.waits, l.keyed || o.keyed, l.guessedTimes || o.guessedTimes, l.flushedEarly || o.flushedEarly, l.unbound || o.unbound}
 }
 
 type column struct {
@@ -220,6 +221,9 @@ func compareNumbers(a, b any) int {
 func (r *relation) admit(in relation, port string, deadline func(t int64) int64) []row {
 	if in.guessedTimes {
 		panic(undetermined("event times depend on the order of arrival"))
+	}
+	if in.unbound {
+		panic(undetermined("the operator needs a bound"))
 	}
 	var timely []row
 	late := in.emptied()

@@ -23,6 +23,7 @@ type source struct {
 	ends       bool // it is a file that an endless pipeline does not follow
 	history    bool // of a table in a topic or journal
 	dated      bool // a table in a topic has an event time, and does not state history
+	unbound    bool // its event_time names only the column
 	byArrival  bool // the model ignores its event times
 }
 
@@ -86,6 +87,9 @@ func (s source) yaml(p pipeline) (source, operator string) {
 	eventTime := fmt.Sprintf("event_time: {field: at, out_of_order: %s, idle: never}", duration(s.outOfOrder))
 	if p.maxAhead && s.connector == "topic" {
 		eventTime = strings.TrimSuffix(eventTime, "}") + ", max_ahead: 1ms}"
+	}
+	if s.unbound {
+		eventTime = "event_time: at"
 	}
 	if s.byArrival {
 		eventTime = "event_time: {arrival: true}"
@@ -152,6 +156,7 @@ func (s source) read(sc scenario, past history) relation {
 	if s.dated && !r.grows {                   // or else the moment of the first start decides which keys are valid since ever
 		r.asOf = func(t int64) relation { return s.tableAt(past, t) }
 	}
+	r.unbound = s.unbound
 	r.flushedEarly = count[follow](sc.history) > 0
 	return r
 }
