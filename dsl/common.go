@@ -121,7 +121,7 @@ var eventTimeFields = []spec.Field{
 
 var policyFields = []spec.Field{
 	{Name: "action", Type: spec.Enum, Values: []string{"route", "drop", "fail"}, Required: true,
-		Doc: "`route` sends the row to the component's error output, `drop` counts it and continues, `fail` stops the pipeline."},
+		Doc: "`route` sends the row to the component's error output, `drop` counts it and continues, and also discards [late rows](event-time.md#late-rows), `fail` stops the pipeline."},
 	{Name: "max_rate", Type: spec.Float, Min: "0", Max: "1", Example: "0.01",
 		Doc: "The fraction of a component's rows that may fail before the pipeline stops anyway. Applies once the component has seen 1000 rows. 0 means no limit."},
 }
