@@ -116,7 +116,7 @@ type slowCase struct {
 const (
 	stuckMs     = 120_000 // outlasts a stop
 	toTopic     = "\nsinks: {out: {from: o, topic: out}}"
-	byEventTime = ", event_time: {field: at, out_of_order: 20s}"
+	byEventTime = ", event_time: {field: at, out_of_order: 20s, on_silence: advance}"
 )
 
 var (

@@ -31,7 +31,7 @@
 //	running and reporting    main.go, measure.go, report.go, machine.go, twin.go
 //	nodes, inputs, outputs   fixture.go, child.go, inputs.go, output.go, pipeline.go, registry.go
 //	pipelines                scenarios.go, naive.go, works.go, formats.go, forward.go, mask.go, lookup.go,
-//	                         ordered.go, iceberg.go, go*.go
+//	                         ordered.go, corrected.go, iceberg.go, go*.go
 //	latency and chains       latency.go, due.go, chain*.go
 //	large state              keys*.go, trial.go, manifest.go, uncache_*.go, growth.go, statelevel.go
 //	workers, little input    workers.go, trickle.go, folder.go, files.go, discovery.go

@@ -37,7 +37,7 @@ func TestCreatedPipelinesRun(t *testing.T) {
 		"p/2.log":    "time=2026-01-01T00:00:00Z msg=c bytes=3\n",
 	})
 	samples := []struct{ sample, want string }{
-		{odd, "Z 2 3.50 1 4 y"},
+		{odd, "Z 2 3.50 1 4 set y"},
 		{"deep.json", "2026-01-01T00:01:00Z 1 7 7 1.5 1.5"},
 		{"p/*.log", "2026-01-01T00:01:00Z 2 5"},
 		{"total.csv", "set - 1 2 set a 101 101"},

@@ -77,7 +77,7 @@ sinks:
 `})
 	millrace(t, "", "run", "w.yaml", "--data", t.TempDir(), "--sync", "os", "--listen", "none", "--admin-listen", "none").want(t, 0)
 	for _, path := range []string{"lake", "lake/**.parquet", "lake/*/*.parquet"} {
-		millrace(t, "", "create", path, "--out", "-").want(t, 0, "k: string|null", "Running totals", "may overlap in time")
+		millrace(t, "", "create", path, "--out", "-").want(t, 0, "k: string|null", "One row per window", "may overlap in time")
 	}
 	millrace(t, "", "create", "text").want(t, 2, "'text/*/*'")
 	millrace(t, "", "create", "text/**.csv", "--out", "-").want(t, 0, "format: csv")

@@ -37,9 +37,9 @@ func TestUpdatesKeepUnchangedValues(t *testing.T) {
 	const unchanged = "__debezium_unavailable_value"
 	cases := []struct{ name, history, eventTime, table string }{
 		{"latest rows", "", "", "articles"},
-		{"renamed", ", history: true", ", event_time: seen", "renamed"},
-		{"as of the visit", "", ", event_time: seen", "articles"},
-		{"with history", ", history: true", ", event_time: seen", "articles"},
+		{"renamed", ", history: true", ", event_time: {field: seen, out_of_order: 0s}", "renamed"},
+		{"as of the visit", "", ", event_time: {field: seen, out_of_order: 0s}", "articles"},
+		{"with history", ", history: true", ", event_time: {field: seen, out_of_order: 0s}", "articles"},
 	}
 	for _, c := range cases[:testseed.Size(2, len(cases))] {
 		t.Run(c.name, func(t *testing.T) {

@@ -64,10 +64,10 @@ func TestNewFileLeavesFinalResults(t *testing.T) {
 	o := j.runLate(hourlySums, "1", "100")
 	o.want(t, exitOK, "b.log")
 	status := []string{"pipeline", "status", "tills", "--data", j.path("data")}
-	millrace(t, "", status...).want(t, exitOK, "lost 1 row")
+	millrace(t, "", status...).want(t, exitOK, "the results lack 1 row")
 	j.rewindAsAdvised(o)
 	j.runLate(hourlySums, "0", "100 1005")
-	if o := millrace(t, "", status...); o.status != exitOK || strings.Contains(o.stdout, "lost") {
+	if o := millrace(t, "", status...); o.status != exitOK || strings.Contains(o.stdout, "lack") {
 		t.Errorf("after the rewind the status is:\n%s", o.stdout)
 	}
 }

@@ -145,9 +145,15 @@ func TestCreateAllowsForTheUsualStep(t *testing.T) {
 // Three warnings for defaults buried the two that mattered, which said the same.
 func TestLintGivesEachKindOfWarningOnce(t *testing.T) {
 	t.Parallel()
-	path := file(t, "p.yaml", viewsPipeline("topic: views", "", ""))
-	millrace(t, "", "lint", path).want(t, exitOK, "late rows of daily are counted and dropped", "[late-dropped]\n  likewise hourly (line 6)\n", " 1 warning\n")
-	if o := millrace(t, "", "lint", path, "-o", "json"); strings.Count(o.stdout, `"late-dropped"`) != 2 {
+	path := file(t, "p.yaml", `pipeline: p
+sources: {views: {topic: views, schema: {n: int64}}}
+operators:
+  few: {from: views, filter: n < 5}
+  many: {from: views, filter: n > 5}
+sinks: {out: {from: views, stdout: {}}}
+`)
+	millrace(t, "", "lint", path).want(t, exitOK, "nothing reads few", "[unused]\n  likewise many (line 5)\n", " 1 warning\n")
+	if o := millrace(t, "", "lint", path, "-o", "json"); strings.Count(o.stdout, `"unused"`) != 2 {
 		t.Errorf("programs get each warning by itself:\n%s", o.stdout)
 	}
 }

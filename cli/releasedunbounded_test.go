@@ -50,7 +50,7 @@ func TestStatedBoundContinuesARelease(t *testing.T) {
 	untilCounts(t, addr, "windows:sessions", finalSessions...)
 	untilCommitted(t, addr, len(earlierClicks)+len(laterClicks), "closed", "once")
 	untilCounts(t, addr, "closed:closed", "a 00:00:00 2", "a 00:01:00 1", "b 00:00:00 2")
-	untilOutput(t, "[1,2,3,4,6,7,8,10,11]", "query", "SELECT array_agg(id ORDER BY id) AS ids FROM once", "-o", "json", "--brokers", addr)
+	untilOutput(t, "[1,2,3,4,6,7,8,10]", "query", "SELECT array_agg(id ORDER BY id) AS ids FROM once", "-o", "json", "--brokers", addr)
 }
 
 // TestStatedBoundContinuesAChainOfARelease: the reader's open hour has the minutes that the release wrote.

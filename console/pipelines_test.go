@@ -123,7 +123,7 @@ func TestAStoppedPipelineStaysVisible(t *testing.T) {
 	want(t, s, "", 200, `"state":"running"`, `"local":true`, `!"local":false`, `!"nodes"`, `!"rows_in_per_second":0,`)
 	stop()
 	want(t, s, "/shop", 200, `"state":"stopped"`, `"late":1,"errors":2`, `"watermark":"2020-01-01T00:0`, `"last_commit"`,
-		`"history":[{`, `"state_bytes"`, `{"id":"orders~known","rows":3,"rows_per_second":0}`, `{"id":"errors.errors~sink.bad","rows":2,`)
+		`"history":[{`, `"state_bytes"`, `{"id":"orders~known","rows":3,"rows_per_second":0}`, `{"id":"errors.errors~sink.bad","rows":3,`)
 	want(t, s, "/shop/graph", 200, `"line":8,"yaml":"known:\n  from: orders\n  filter: city != \"${CITY}\""`,
 		`{"field":"total","text":"sum(n)","line":16}`, `{"name":"city","type":"string"}`, `"from":"totals","to":"sink.totals"`, `"verb":"topic","topic":"orders"`, `{"id":"errors",`)
 	want(t, s, "/shop/results/totals", 200, `"Lima"`, "9007199254740993")

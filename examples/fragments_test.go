@@ -55,7 +55,7 @@ func TestDocsPipelines(t *testing.T) {
 const (
 	clickColumns = "schema: {ad: string, user: string, kind: string, price: int64|null, spend: float64, at: timestamp}, event_time: {field: at, out_of_order: 0s}"
 	saleColumns  = "schema: {shop: string, city: string, price: float64, quantity: int64, amount: float64, items: [{sku: string}], " +
-		"trace: string, agent: string, sold_at: timestamp}, event_time: {field: sold_at, out_of_order: 0s}"
+		"trace: string, agent: string, sold_at: timestamp}, event_time: {field: sold_at, out_of_order: 0s, on_silence: wait}"
 )
 
 // sampleSources has the schema of each name that a fragment reads.

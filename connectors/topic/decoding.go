@@ -64,7 +64,8 @@ func planDecoding(in connectors.SourceInput) (*decoding, error) {
 func (d *decoding) planTombstones(values codec.Decoder) error {
 	create := func() (*tombstoneKeys, error) { return newTombstoneKeys(d.row, d.tableKey, d.config.Values["zone"]) }
 	keys, err := create()
-	if _, registered := values.(codec.MessageDecoder); keys != nil {
+	_, registered := values.(codec.MessageDecoder)
+	if keys != nil {
 		d.newTombstoneKeys = create
 	} else if registered {
 		d.undeletable = keyInValue(d.row, d.tableKey)

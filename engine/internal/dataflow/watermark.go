@@ -43,7 +43,8 @@ func timeSettings(p *plan.Plan, n *dsl.Node) eventtime.Settings {
 	}
 	if t := n.EventTime; t != nil {
 		s.OutOfOrder, s.MaxAhead = t.OutOfOrder, t.MaxAhead
-		s.Idle, s.Waits, s.StatesWait = t.Idle, t.Waits, t.StatesWait()
+		s.Idle = t.Idle
+		s.Waits, s.StatesWait = t.Waits, t.StatesWait()
 		s.DatedAhead, s.Column = t.DatedAhead, sinkwatermark.ColumnOf(t.Field)
 	}
 	if s.Joined { // the defaults of a stream would make a quiet table hold its join for ever

@@ -158,7 +158,7 @@ func (f blueprint) String() string {
 			continue
 		}
 		fmt.Fprintf(&text, "  %s: {%s, format: json, schema: {id: int64, k: string, g: string|null, v: int64|null, at: timestamp}, "+
-			"event_time: {field: at, out_of_order: %s, idle: never}}\n", name, connector, duration(disorder))
+			"event_time: {field: at, out_of_order: %s, idle: never, max_ahead: unlimited}}\n", name, connector, duration(disorder))
 	}
 	merged := map[bool]string{false: "s1", true: "[s1, s2]"}[f.second == secondMerged]
 	fmt.Fprintf(&text, "operators:\n  kept: {from: %s, %v}\n  stream: {from: kept, set: {day: date(at)}}\n", merged, filter{f.filter})

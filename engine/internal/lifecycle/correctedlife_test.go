@@ -63,7 +63,8 @@ func (d *drawer) changeCorrectedWindow(edit int) {
 	if !ok || reflect.DeepEqual(c, n.verb) {
 		panic(undetermined("no corrected window changes"))
 	}
-	n.edit, n.edited = edit, c
+	n.edit, n.rebuilds = edit, n.name
+	n.edited = c
 }
 
 // requireCorrections gives up a scenario that lacks a corrected window, or in which an operator or a sink asks for a bound.

@@ -70,6 +70,9 @@ sinks:
 	for _, line := range suggestedEventTime.FindAllString(refusals.Error(), 1) {
 		text = strings.Replace(text, "event_time: at", line, 1)
 	}
+	if strings.Contains(refusals.Error(), "`on_silence: wait`") {
+		text = strings.ReplaceAll(text, "out_of_order: 5s", "out_of_order: 5s, on_silence: wait")
+	}
 	if err := lintText(text); err != nil {
 		t.Errorf("the refusal\n%v\nleads to\n%s\nwhich is refused too:\n%v", refusals, text, err)
 	}

@@ -68,7 +68,7 @@ func (m *meter) options() engine.Options {
 	text := fmt.Sprintf(`pipeline: p
 options: {state_partitions: 2, uncommitted_max_bytes: 64KiB}
 sources:
-  in: {topic: {name: in, start: %s, changes: true}, schema: {k: string, v: %s, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s, idle: 1s, on_silence: advance}}
+  in: {topic: {name: in, start: %s, changes: true}, schema: {k: string, v: %s, at: timestamp(ms)}, event_time: {field: at, out_of_order: 0s, idle: 1s, on_silence: advance, max_ahead: unlimited}}
 operators:
   op: {from: in, %s}
 sinks:

@@ -26,7 +26,7 @@ func TestLossesCountWhenCommitted(t *testing.T) {
 	p.CommitLosses(true)
 	p.Returned(nil)
 	got := p.Snapshot().Losses
-	if len(got) != 1 || got[0].String() != "sink out: the results lack 7 rows: raise it" || got[0].Provisional != 2 || got[0].Serious.IsZero() {
+	if len(got) != 1 || got[0].String() != "sink out lost 7 rows: raise it" || got[0].Provisional != 2 || got[0].Serious.IsZero() {
 		t.Errorf("got %+v", got)
 	}
 	if strings.Count(logged.String(), "raise it") != 1 {

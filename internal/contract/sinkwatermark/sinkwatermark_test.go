@@ -10,8 +10,8 @@ func TestFormats(t *testing.T) {
 	w := Writer{"clean", TargetOf("a")}
 	order := Order{OutOfOrder: 5, Disorder: 6, Flags: NoneLate | ByRows, Time: ColumnOf("a")}
 	for text, tag := range map[string]HeaderValue{
-		"clean 3904355907 -5 7 5 6 9 3904355907 0":    {w, -5, 7, order, 0},
-		"clean 3904355907 -5 7 5 6 9 3904355907 0 41": {w, -5, 7, order, 41},
+		"clean 3904355907 -5 7 5 6 9 3904355907 0":    {w, -5, 7, order, 0, ""},
+		"clean 3904355907 -5 7 5 6 9 3904355907 0 41": {w, -5, 7, order, 41, ""},
 	} {
 		if parsed, _ := ParseHeaderValue([]byte(text)); parsed != tag || string(tag.Append(nil)) != text {
 			t.Errorf("the tag is %q, and is parsed as %v", tag.Append(nil), parsed)

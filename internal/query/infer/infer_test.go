@@ -36,6 +36,9 @@ func expect(t *testing.T, s *Source, err error, yaml, note string) {
 	}
 }
 
+// suggests begins the comment with the bound that a sample needs.
+const suggests = "# Any row corrects its window. For final results, as dedup and a file sink need, say how late a row can be: # out_of_order: "
+
 func TestFile(t *testing.T) {
 	for _, c := range []struct{ name, text, yaml, note string }{
 		{"codes.csv", "zip,phone,ip,big,n\n01234,+4930123456,192.168.100.200,12345678901234567890,1\n", "zip: string phone: string ip: string big: string n: int64", ""},
@@ -60,9 +63,9 @@ func TestFile(t *testing.T) {
 		{"days.csv", "date,pickup\n2026-03-04,2026-03-04 10:00:00\n2026-03-05,2026-03-05 11:00:00\n", "field: pickup", "date holds times too"},
 		{"ragged.csv", "a,b\n1,2\n3\n4,5\n", "a: int64 b: int64", "1 of 3 rows, such as ragged.csv, line 3"},
 		{"nested", `[{"u": {"id": 1767225600, "geo": {"c": "de"}}, "ts": 1767225609}, {"u": {"id": 2}, "ts": 1767225602}]`,
-			"u: id: int64 geo: c: string|null ts: timestamp(s) event_time: field: ts out_of_order: 10s", ""},
+			"u: id: int64 geo: c: string|null ts: timestamp(s) event_time: field: ts " + suggests + "10s", ""},
 		{"mixed.json", `{"a": 1} {"a": "x"}`, "a: json", "several types"},
-		{"reversed.json", `{"at": "2026-01-09"} {"at": "2026-01-01"}`, "out_of_order: 8d", "not sorted"},
+		{"reversed.json", `{"at": "2026-01-09"} {"at": "2026-01-01"}`, "out_of_order: 8d", ""},
 		{"changes", `{"schema": {"fields": [{"field": "after", "fields": [{"field": "p", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "3"}}]}]},` +
 			`"payload": {"after": {"p": "OjQ=", "id": 1}, "op": "c"}}`, "debezium schema: p: decimal(3) id: int64 table: key: - id", "primary key"},
 		{"clock.csv", "Date,Time\n2026-03-04,10:30\n", `parse_time(format_time(Date, "2006-01-02 ") + trim(Time), "2006-01-02 15:04")`, "joins Date and Time"},
@@ -217,7 +220,7 @@ func TestUnreadableFiles(t *testing.T) {
 func TestTopic(t *testing.T) {
 	// Partitions may be any time apart.
 	s, err := Topic(t.Context(), "t", []Record{{Value: []byte("a,1"), TimeMs: 9e6}, {Value: []byte("b,2"), Partition: 1}}, true)
-	expect(t, s, err, "column2: int64 record: {record_time: time} event_time: field: record_time out_of_order: 0s", "column names")
+	expect(t, s, err, "column2: int64 record: {record_time: time} event_time: field: record_time "+suggests+"0s", "column names")
 
 	s, err = Topic(t.Context(), "t", []Record{{Value: []byte(`{"records": [{"time": "2026-03-04"}, {"time": "2026-03-05"}]}`)}}, true)
 	if expect(t, s, err, "rows: records", "elements of records"); s.Rows != 2 {
