@@ -10,7 +10,7 @@ import (
 const silentDevices = `
 pipeline: silent_devices
 sources:
-  readings: {app: {}, schema: {device: string, celsius: float64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  readings: {app: {}, schema: {device: string, celsius: float64, at: timestamp}, event_time: {field: at, out_of_order: 0s, on_silence: advance}}
 operators:
   gone: {from: readings, silent: {by: [device], after: 5m, lateness: 10s, expire: 1d}}
 sinks:

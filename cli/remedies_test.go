@@ -103,17 +103,14 @@ sinks: {out: {from: o, stdout: {}, format: json}}`
 	inFolder(t, map[string]string{"in.jsonl": rows, "p.yaml": fmt.Sprintf(pipeline, "0s")})
 	run := []string{"run", "p.yaml", "--data", "data", "--listen", "none", "-q"}
 	first := millrace(t, "", run...)
-	first.want(t, exitOK, "lack 200 rows", "raise out_of_order")
+	first.want(t, exitOK, "lack 200 rows", "kept in topic p.pipeline-late", "raise out_of_order")
 	advised := commandsIn(first.stderr)
-	if strings.Contains(first.stderr, "max_ahead") || len(advised) != 2 {
+	if strings.Contains(first.stderr, "max_ahead") || len(advised) != 1 {
 		t.Fatalf("the run says:\n%s", first.stderr)
-	}
-	if kept := millrace(t, "", append(advised[0], "--data", "data")...); strings.Count(kept.stdout, "the row is late") != 200 {
-		t.Errorf("the late rows are not kept: %v", kept)
 	}
 	if err := os.WriteFile("p.yaml", fmt.Appendf(nil, pipeline, "1s"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	millrace(t, "", append(advised[1], "--data", "data", "--yes")...).want(t, exitOK)
+	millrace(t, "", append(advised[0], "--data", "data", "--yes")...).want(t, exitOK)
 	millrace(t, "", run...).want(t, exitOK, `"n":200`)
 }

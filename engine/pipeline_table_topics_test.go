@@ -40,7 +40,7 @@ sinks: {out: {from: sum, topic: out}}`
 // order writes an order, and lets the workers commit it. An empty shop is null.
 func (s *site) order(shop, till string, v int) {
 	value := fmt.Sprintf(`{"shop":%q,"till":%q,"n":%d,"at":%d,"v":%d}`, shop, till, len(shop), 1000*len(shop)+1, v)
-	s.sendWhole("orders", client.Message{Value: []byte(strings.Replace(value, `""`, "null", 1))})
+	s.sendWhole("orders", client.Message{Value: []byte(strings.Replace(value, `"shop":""`, `"shop":null`, 1))})
 	time.Sleep(5 * time.Second)
 }
 

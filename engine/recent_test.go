@@ -17,7 +17,7 @@ const (
 	ordersFile = `
 pipeline: p
 options: {state_partitions: 3}
-sources: {orders: {topic: in, schema: {id: int64, amount: int64, at: timestamp}, event_time: {field: at, idle: never}}}
+sources: {orders: {topic: in, schema: {id: int64, amount: int64, at: timestamp}, event_time: {field: at, idle: never, max_ahead: unlimited}}}
 operators:
   %s
 sinks: {out: {from: recent, topic: out}}`

@@ -505,7 +505,7 @@ func TestReadersOfATable(t *testing.T) {
 		if got := readers(); !slices.Equal(got, []string{"mended_pass"}) {
 			c.t.Errorf("%q would count rows twice", got)
 		}
-		c.rewind(before)
+		c.must(RewindDownstream(c.t.Context(), c.mended("price"), before, PauseInfo{}, c.optionsOf))
 		c.expectMended()
 	})
 }

@@ -72,7 +72,7 @@ var tracedNodes = []struct{ name, operator, sink, want string }{
 	{name: "custom", operator: "from: in, per_row: {}", want: "a- a1 a2 b- c4 c6 d7"},
 	{name: "older", operator: "from: filtered, unaware: {}", want: "a- c- c-"},
 	{name: "too_late", sink: "from: tumbling.late", want: "d7"},
-	{name: "failed", sink: "from: errors", want: "4 8"},
+	{name: "failed", sink: "from: errors", want: "4 " + strings.Repeat("7 ", 11) + "8"}, // 7 is late at each operator whose .late has no reader
 	{name: "bare", sink: "from: filtered, topic: {name: bare, headers: {traceparent: string(nil)}}", want: "a- c- c-"},
 	{name: "own", sink: `from: filtered, topic: {name: own, headers: {TraceParent: 'n == 2 ? "mine" : nil'}}`, want: "a[TraceParent:mine] c- c-"},
 }
@@ -264,7 +264,7 @@ func tracesIn(t *testing.T, c *client.Client, topic string) string {
 			}
 			var headers []string
 			for h := records.Headers(); h.Next(); {
-				if string(h.Key) != "millrace-failed-in" && string(h.Key) != "millrace-watermark" {
+				if !strings.HasPrefix(string(h.Key), "millrace-") {
 					headers = append(headers, fmt.Sprintf("%s:%s", h.Key, h.Value))
 				}
 			}

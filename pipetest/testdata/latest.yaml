@@ -1,4 +1,4 @@
-# Rows of one key are spread over partitions, and the last one counts all the same.
+# Rows of one key are spread over partitions, and the newest one counts all the same.
 pipeline: latest
 sources:
   readings: {topic: readings, schema: {device: string, status: string, at: timestamp}, event_time: {field: at, out_of_order: 1m, idle: never}}
@@ -10,14 +10,14 @@ sinks:
   devices: {from: devices, topic: devices}
   latest: {from: latest, topic: latest}
 tests:
-  - name: the last record counts, whatever its time
+  - name: the newest record counts, whenever it comes
     steps:
       - in: {readings: [{device: a, status: on, at: 2026-01-01 10:00}, {device: b, status: on, at: 2026-01-01 10:01}, {device: a, status: off, at: 2026-01-01 09:59:30}]}
-      - expect: {devices: [{device: a, status: off}, {device: b, status: on}]}
+      - expect: {devices: [{device: a, status: on}, {device: b, status: on}]}
       - crash: before_commit
-      - in: {readings: [{device: b, status: gone}, {device: a, status: on}]}
+      - in: {readings: [{device: b, status: gone, at: 2026-01-01 10:02}, {device: a, status: on, at: 2026-01-01 10:02}]}
       - crash: after_commit
-      - in: {readings: [{device: a, status: off}]}
+      - in: {readings: [{device: a, status: off, at: 2026-01-01 10:02}]}
       - expect: {devices: [{device: b, change: delete}, {device: a, status: off}]}
   - name: the last record counts without times
     steps:

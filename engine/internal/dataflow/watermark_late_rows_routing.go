@@ -86,7 +86,7 @@ func (r *lateRouter) route(input int, b *columnar.Batch, rows, final []int32) (f
 		return "", r.stop(b, rows, final, "this run keeps no log for late rows: to keep them, "+r.addSink(input)+
 			", or run with --data or --brokers; to discard them, set `on_error: drop`")
 	}
-	return fmt.Sprintf(", and kept in topic %s (`millrace consume %[1]s` shows them)", r.plan.LateTopic()), r.topic.Push(r.errorRows(b, rows, final))
+	return ", and kept in topic " + r.plan.LateTopic(), r.topic.Push(r.errorRows(b, rows, final))
 }
 
 // sourceWithoutBound returns a source whose rows the operator judges by a watermark that nobody has stated, or nil.

@@ -32,6 +32,8 @@ type situation struct {
 	layoutBroken  bool // the layout's shards cannot continue; see committed.BrokenLayout
 	timedOut      bool // the epoch has lasted as long as a transaction may
 	wasOutOfRange bool // an offset was missing in an earlier attempt at this epoch too
+
+	lateTopicDeleted bool // the next attempt creates it again
 }
 
 // action is what a shard does after a failure.
@@ -126,7 +128,7 @@ func nextAction(err error, s situation) action {
 		return afterDenial(s)
 	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && s.timedOut:
 		return shrinkEpoch // the transaction has timed out, unless a replaced worker has fenced it
-	case retriable(err):
+	case retriable(err), s.lateTopicDeleted:
 		return backOff
 	}
 	return giveUp

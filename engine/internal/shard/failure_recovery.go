@@ -53,7 +53,7 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	return s.performAction(ctx, nextAction(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
 		privateLog: s.assignment == nil, distributed: s.Distributed(), leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
-		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
+		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1, lateTopicDeleted: s.lateTopicDeleted(ctx, err),
 	}), err, written)
 }
 

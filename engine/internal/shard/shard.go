@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -107,6 +108,7 @@ type Shard struct {
 	ledgers    *ledgers
 	redriver   redriver
 	lateKeys   lateKeys
+	writesLate atomic.Bool // the execution has opened the topic of late rows
 	doubts     doubts
 	observer   observer
 	points     rewindPoints

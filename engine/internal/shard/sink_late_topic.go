@@ -33,6 +33,7 @@ func (s *Shard) lateOpener() func(context.Context) (map[dataflow.LateKey]bool, e
 		if inMemory {
 			return nil, nil
 		}
+		s.writesLate.Store(true)
 		topic, err := s.Client.DescribeTopic(ctx, s.Plan.LateTopic())
 		if errors.Is(err, client.ErrUnknownTopic) {
 			topic, err = nil, s.Client.EnsureTopics(ctx, committed.LateSpec(s.Plan))
@@ -49,6 +50,15 @@ func (s *Shard) lateOpener() func(context.Context) (map[dataflow.LateKey]bool, e
 		}
 		return s.lateKeys.load(ctx, s.Client, topic, rewind)
 	}
+}
+
+// lateTopicDeleted reports whether an execution has failed because the user has deleted the topic of late rows.
+func (s *Shard) lateTopicDeleted(ctx context.Context, failure error) bool {
+	if !s.writesLate.Swap(false) || !errors.Is(failure, client.ErrUnknownTopic) {
+		return false
+	}
+	_, err := s.Client.DescribeTopic(ctx, s.Plan.LateTopic())
+	return errors.Is(err, client.ErrUnknownTopic)
 }
 
 // load returns the topic's keys, and reads them unless it has done so since the rewind. The caller must not modify them.
