@@ -122,3 +122,21 @@ func TestAHeldFetchIsNoQuietPartition(t *testing.T) {
 		}
 	})
 }
+
+// Corrected windows were committed ten times a second, which cost twice the time of final ones.
+func TestCorrectedWindowsCommitLessOften(t *testing.T) {
+	file := strings.Replace(trickleFile("", "", "o: {from: s, "+perMinute+"}"), "{field: at, out_of_order: 0s}", "at", 1)
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(file, Options{})
+		if commits := s.trickle(w, 20); commits < 20 || commits > 32 {
+			t.Errorf("%d commits in 20 s, want 20 to 32", commits)
+		}
+		time.Sleep(3 * time.Second)
+		before := len(s.results())
+		s.addAt(0)
+		time.Sleep(instant)
+		if got := len(s.results()); got != before+1 {
+			t.Errorf("a row after a quiet time gives %d results at once, want 1", got-before)
+		}
+	})
+}

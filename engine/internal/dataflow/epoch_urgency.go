@@ -20,6 +20,8 @@ type Urgency uint8
 const (
 	// NobodyWaits means that the epoch has only moved positions, and state that no result shows yet.
 	NobodyWaits Urgency = iota
+	// CorrectionsWait means that its only results are those of corrected windows, which the next rows will change again.
+	CorrectionsWait
 	// OutputWaits means that the epoch has results, or that its barrier may bring some.
 	OutputWaits
 	// InputWaits means that there are further rows, which may need the commit to get in.
@@ -35,6 +37,8 @@ func (ex *Execution) Urgency() Urgency {
 		return OutputWaits
 	case ex.build.hasOutput.on.Load() || slices.ContainsFunc(ex.splits, (*splitTask).needsBarrier):
 		return OutputWaits
+	case ex.build.hasCorrections.on.Load():
+		return CorrectionsWait
 	}
 	return NobodyWaits
 }

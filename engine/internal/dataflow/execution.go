@@ -245,6 +245,7 @@ func (ex *Execution) EndBarrier() (*Acks, error) {
 		return nil, err
 	}
 	ex.build.hasOutput.on.Store(false)
+	ex.build.hasCorrections.on.Store(false)
 	ex.reportWaiting(acks)
 	ex.reportSinkWatermarks(acks)
 	return acks, nil

@@ -46,7 +46,7 @@ type Builder struct {
 	pace     pace
 	code     map[*stopwatch.Account]*dsl.Node // see codeAccounts
 
-	hasOutput outputFlag
+	hasOutput, hasCorrections outputFlag
 
 	combiners   map[plan.Hop]*exchange.Combiners
 	sideChains  []*SideChain
@@ -66,7 +66,8 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
-		hasOutput: outputFlag{wakeup: env.Wakeup}, sinks: map[*dsl.Node][]*sinkInput{}, pollers: map[*dsl.Node]*upstreamPoller{},
+		hasOutput: outputFlag{wakeup: env.Wakeup}, hasCorrections: outputFlag{wakeup: env.Wakeup},
+		sinks: map[*dsl.Node][]*sinkInput{}, pollers: map[*dsl.Node]*upstreamPoller{},
 		disorders: map[*dsl.Node]*disorder{}, writerBounds: map[*dsl.Node]*atomic.Bool{}, code: codeAccounts(env),
 	}
 }
@@ -113,7 +114,10 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 			})
 			state.LimitEpoch(b.env.EpochFull)
 			st.tasks[i].tolerate = tolerate
-			st.tasks[i].hasOutput = &b.hasOutput
+			st.tasks[i].hasOutput, st.tasks[i].hasResults = &b.hasOutput, &b.hasOutput
+			if n.Op.Corrected != nil {
+				st.tasks[i].hasResults = &b.hasCorrections
+			}
 			if n.Op.Changes != nil {
 				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
 			}

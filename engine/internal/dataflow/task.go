@@ -37,6 +37,7 @@ type task struct {
 	backend            State
 	isolation          *isolation
 	hasOutput          *outputFlag
+	hasResults         *outputFlag            // for the results that wait for its barrier
 	spilled            *atomic.Bool           // shared by all tasks; see eventtime.Memory
 	openBarrier        func() *barrierRequest // returns the coordinator's open barrier
 	tolerate           func()                 // if set, it is called instead of failing; see checkRetractions
@@ -102,7 +103,7 @@ func (t *task) run(ctx context.Context) error {
 			err = t.handle(sender, m)
 		}
 		if err == nil && m.Kind != exchange.BarrierKind && t.holdsOutput(m) {
-			t.hasOutput.raise()
+			t.hasResults.raise()
 		}
 		if err == nil && aligned {
 			err = t.endEpoch(ctx)

@@ -30,6 +30,7 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	}
 	s.failures, s.lastCommit = 0, lastCommit{time.Now(), s.Progress.RowsOut()}
 	s.budget.Spend(s.lastCommit.at)
+	s.slowBudget.Spend(s.lastCommit.at)
 	s.endIsolation()
 	return nil
 }

@@ -14,14 +14,20 @@ import (
 //
 //	further input, a connector or another shard   after the shortest epoch
 //	a reader of its output                        after the shortest epoch, but within the budget of commit_interval
+//	a reader of corrected windows                 likewise, within a budget of fewer commits
 //	nobody                                        after Options.EpochWithoutOutput
 //
 // An epoch that has a backlog, or no rows at all, ends when it is full or after epoch_max; see also pacedTo.
 
-// epochEnds holds the times at which the open epoch can end. shortest, budgeted and withoutOutput are the three rows of
-// the table above, and longest follows from epoch_max.
+// correctionIntervals is how many commit intervals lie between the sustained commits of corrected windows. Each commit
+// writes every changed window again, so fewer commits also save records.
+const correctionIntervals = 8
+
+// epochEnds holds the times at which the open epoch can end. The first four are the rows of the table above, and longest
+// follows from epoch_max.
 type epochEnds struct {
-	shortest, budgeted, longest, withoutOutput time.Time
+	shortest, budgeted, corrected, withoutOutput time.Time
+	longest                                      time.Time
 }
 
 // awaitEpochEnd waits until the open epoch should close.
@@ -76,6 +82,7 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 	return epochEnds{
 		shortest:      now.Add(min(shortest, longest)),
 		budgeted:      now.Add(budgeted),
+		corrected:     now.Add(max(min(s.slowBudget.Wait(now), withoutOutput), budgeted)),
 		longest:       now.Add(longest),
 		withoutOutput: now.Add(max(withoutOutput, budgeted)),
 	}
@@ -97,17 +104,20 @@ func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 		s.fetchWhenDue(ex, ends)
 		return ends.longest
 	}
+	end := ends.withoutOutput
 	switch urgency := ex.Urgency(); {
 	case urgency == dataflow.InputWaits:
 		return ends.shortest
 	case urgency == dataflow.OutputWaits || s.Commits.Due() || s.Last.HasLedgers: // ledgers are corrected at a barrier
 		return s.afterRound(ends.budgeted)
+	case urgency == dataflow.CorrectionsWait:
+		end = s.afterRound(ends.corrected)
 	}
 	s.fetchWhenDue(ex, ends)
 	ex.AdvanceTables()
 	// A split can be behind for a moment with every row. Only a backlog that lasts should end the wait.
-	ends.longest = time.Now().Add(min(s.EpochMax, time.Until(ends.withoutOutput)))
-	return ends.withoutOutput
+	ends.longest = time.Now().Add(min(s.EpochMax, time.Until(end)))
+	return end
 }
 
 // inputOver reports whether the open epoch can get no further rows while the next epoch has work to do, so that waiting

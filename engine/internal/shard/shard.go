@@ -119,6 +119,7 @@ type Shard struct {
 	open           openEpoch
 	discovery      discovery
 	budget         commit.Budget
+	slowBudget     commit.Budget // for epochs with only corrected windows as output
 	pacer          *fetchpace.Pacer
 	overrun        int64 // the rows of the epoch that has overrun, for the next execution; see dataflow.Env.Overrun
 	firstAttempt   firstAttempt
@@ -147,6 +148,7 @@ func New(o Options) *Shard {
 	committed.AsShard(s.Last, s.Log, o.Index)
 	s.lateKeys.lock = wait.NewLock()
 	s.budget.Interval = o.Plan.Graph.Options.CommitInterval
+	s.slowBudget.Interval = correctionIntervals * s.budget.Interval
 	s.pacer = fetchpace.New(s.roundInterval(), s.txn.Wakeup)
 	s.Owner = ownership.New(s.txn.Wakeup)
 	s.Rights = Rights{&s.Options, s.Last}
