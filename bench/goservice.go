@@ -114,7 +114,7 @@ func (b *fixture) medianAnswer(ctx context.Context, side, yaml string) (_ time.D
 func goLists(ctx context.Context, b *fixture) error {
 	for _, order := range []struct{ name, setting string }{
 		{"no event time", ""},
-		{"event time", "event_time: {field: at, out_of_order: 1s, idle: never}"},
+		{"event time", "event_time: {field: at, out_of_order: 1s, idle: never, max_ahead: unlimited}"},
 	} {
 		yaml := strings.NewReplacer("EVENT_TIME", order.setting, "MEMORY", fmt.Sprint(listMemoryMiB, "MiB")).Replace(listsYAML)
 		long, short := &lists{keys: 2}, &lists{keys: 1000}

@@ -49,7 +49,7 @@ sinks:
 `
 
 const readingsYAML = `format: json, schema: {id: int64, key: string, value: int64, at: timestamp(us)},
-    event_time: {field: at, out_of_order: 0s, idle: never}`
+    event_time: {field: at, out_of_order: 0s, idle: never, max_ahead: unlimited}`
 
 // growingVerb is a pipeline of a source, in, and operators that end in o. If it joins a source
 // named again, that reads the same events with the given settings.

@@ -26,8 +26,8 @@ operators:
   paid: {from: clicks, filter: kind == "click" and price != nil}
 `
 
-// readmeYAML is the pipeline of the README.
-const readmeYAML = clicksYAML + `  per_ad_minute:
+// minutesYAML is the pipeline of the README, with final results.
+const minutesYAML = clicksYAML + `  per_ad_minute:
     from: paid
     aggregate: {by: [ad], window: {tumbling: 1m, lateness: 10s}, compute: {clicks: count(), spend: sum(price)}}
 sinks:
@@ -51,9 +51,9 @@ func trickles(ctx context.Context, b *fixture) error {
 		return nil
 	}
 	all := []trickle{
-		{"README's pipeline", readmeYAML, 100},
-		{"README's pipeline", readmeYAML, 10},
-		{"README's pipeline", readmeYAML, 1},
+		{"final windows", minutesYAML, 100},
+		{"final windows", minutesYAML, 10},
+		{"final windows", minutesYAML, 1},
 		{"a result for each event", clicksYAML + "sinks: {out: {from: paid, topic: paid}}\n", 100},
 	}
 	period := 15 * time.Second

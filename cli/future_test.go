@@ -120,6 +120,10 @@ func TestCreateNamesMisdatedRows(t *testing.T) {
 		created := millrace(t, "", "create", sample, "--out", "p.yaml", "--force")
 		text, _ := os.ReadFile("p.yaml")
 		outcome{status: created.status, stdout: string(text)}.want(t, exitOK, want[0], "out_of_order: 0s", "max_ahead: 2h", "tumbling: 1d")
+		suggested := strings.NewReplacer("# out_of_order:", "out_of_order:", "# max_ahead:", "max_ahead:").Replace(string(text))
+		if err := os.WriteFile("p.yaml", []byte(suggested), 0o644); err != nil {
+			t.Fatal(err)
+		}
 		millrace(t, "", "lint", "p.yaml").want(t, exitOK, " 0 warnings")
 		if o := millrace(t, "", "run", "p.yaml", "--sync", "os", "--listen", "none", "--admin-listen", "none"); !strings.Contains(o.stderr, want[1]) {
 			t.Errorf("%s: want %s in\n%s", sample, want[1], o.stderr)

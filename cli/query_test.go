@@ -313,7 +313,7 @@ func TestQueryOfTopics(t *testing.T) {
 	if strings.HasPrefix(query(t, sales, "--window 1d --where qty > 1 --as-pipeline").stdout, name) {
 		t.Errorf("two questions share a name: %s", name)
 	}
-	days = strings.Replace(days, "    event_time: # when a row happened\n", "    event_time:\n      out_of_order: 0s\n", 1) // for a stream
+	days = strings.Replace(days, "    event_time: # when a row happened\n", "    event_time:\n      out_of_order: 1h\n", 1) // for a stream
 	days = "pipeline: sales_query\nsources:" + strings.Replace(days, "stdout: {}", "topic: days", 1)
 	pipeline := file(t, "p.yaml", days)
 	for _, more := range []string{"", "2026-03-29T22:20:00Z,Lima,1.00,1\n"} {

@@ -203,6 +203,9 @@ func TestSpreadTopicsLostWithRows(t *testing.T) {
 				s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, c.wants...)
 				s.spread(rebuildWithoutGap)
 				s.warns(" lost ", "continuing without")
+				if name == "shards deleted" { // the counts of a final window were in transit, which no rebuild repeats
+					s.lost = 1
+				}
 				s.continues()
 				s.awaitOverview(Observe("p"), "the loss", func(o Overview) bool {
 					return slices.ContainsFunc(o.Losses, func(l Loss) bool {

@@ -286,8 +286,8 @@ func TestARewindDownstreamUndoesABadDeploy(t *testing.T) {
 		"dedup":     {dedupPrice, streamStep("pass", chainedSource("priced"), "out: {from: priced, dedup: {by: [id], within: 1m}}", "passed"), reportOf("passed")},
 		"windows": {streamStep("price", ordersIn, "w: {from: orders, aggregate: {by: [shop], window: {tumbling: 1s}, "+chainedSums+"}}, "+
 			"out: {from: w, map: {id: shop, shop: shop, cents: cents * FACTOR, at: window_start}}", "priced"), reportOf("priced")},
-		"lookup": {streamStep("price", "orders: {topic: orders, "+chainedRows+"}, "+fmt.Sprintf(shopsIn, ""), joined, "priced"), reportOf("priced")},
-		"join by time": {streamStep("price", ordersIn+", "+fmt.Sprintf(shopsIn, ", event_time: since"),
+		"lookup": {streamStep("price", "orders: {topic: orders, "+chainedRows+"}, "+fmt.Sprintf(shopsIn, ", event_time: {idle: 1s}"), joined, "priced"), reportOf("priced")},
+		"join by time": {streamStep("price", ordersIn+", "+fmt.Sprintf(shopsIn, ", event_time: {field: since, idle: 1s}"),
 			"once: {from: orders, dedup: {by: [id], within: 1m}}, "+strings.Replace(joined, "left: orders", "left: once", 1), "priced"), reportOf("priced")},
 		"join of streams": {streamStep("price", ordersIn, "next: {from: orders, map: {id: id + 4, bonus: cents}}, "+
 			"j: {from: {left: orders, right: next}, join: {on: id, within: 3s}}, out: {from: j, "+scaled+"}", "priced"), reportOf("priced")},

@@ -41,6 +41,7 @@ type spreadSite struct {
 	*site
 	dir     string
 	windows int // that have been filled
+	lost    int // closed windows that a test has given up
 }
 
 // skipIfShort skips a test of several workers. They commit even when idle, so under the race detector many
@@ -77,7 +78,7 @@ func (s *spreadSite) fill() {
 // expectWindows waits until both sinks have every closed window, once and whole.
 func (s *spreadSite) expectWindows() {
 	s.t.Helper()
-	want := slices.Repeat([]string{fmt.Sprintf(`{"keys":%d,"rows":%d}`, eventKeys, eventKeys*eventPartitions)}, s.windows-1)
+	want := slices.Repeat([]string{fmt.Sprintf(`{"keys":%d,"rows":%d}`, eventKeys, eventKeys*eventPartitions)}, s.windows-1-s.lost)
 	written := func() []string {
 		text, _ := os.ReadFile(filepath.Join(s.dir, "totals.jsonl"))
 		return strings.Fields(string(text))

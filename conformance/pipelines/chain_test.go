@@ -22,7 +22,7 @@ sinks:
   by_ad: {from: clicks, topic: chain-clicks, key: ad}
 `
 
-// chainReader is the pipeline of the README, without the clock.
+// chainReader is the pipeline of the README, with final results.
 const chainReader = `
 pipeline: chain_reader
 options: {state_partitions: 2}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/testkit/producertest"
 )
 
@@ -14,8 +15,9 @@ func TestOnApacheKafka(t *testing.T) {
 		"offsets.retention.minutes":           "1",
 		"offsets.retention.check.interval.ms": "1000",
 	}})
-	// The silence continues beside all other tests; it is looked at last.
+	// The silence and the mishaps continue beside all other tests; they are looked at last.
 	silence := beginSilence(t, k)
+	mishapsOnKafka, mishapsOnOurLog := beginMishaps(t, k.Brokers()), beginMishaps(t, rig.StartNode(t, "--registry-listen", "none").Brokers)
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *kafka.Cluster)
@@ -40,5 +42,7 @@ func TestOnApacheKafka(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, k) })
 	}
+	t.Run("Mishaps", mishapsOnKafka)
+	t.Run("MishapsOnTheBuiltInLog", mishapsOnOurLog)
 	t.Run("LongSilence", silence.end)
 }
