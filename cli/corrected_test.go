@@ -75,3 +75,21 @@ sinks: {out: {from: days, file: %q}}
 	run("{field: at, out_of_order: 5s}", "").want(t, 0)
 	run("at", ", emit: on_change").want(t, 0)
 }
+
+// When its windows became a table, a total behind them was refused for a gap, although no input was gone.
+func TestRemovingTheBoundRebuildsATotalOfWindows(t *testing.T) {
+	sales, data := file(t, "sales.csv", "at\n2025-03-02T10:00:00Z\n2025-03-05T10:00:00Z\n2025-03-02T11:00:00Z\n"), t.TempDir()
+	run := func(eventTime string, flags ...string) outcome {
+		path := file(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources: {sales: {file: %q, schema: {at: timestamp}, event_time: %s}}
+operators:
+  days: {from: sales, aggregate: {window: {tumbling: 1d}, compute: {n: count()}}}
+  total: {from: days, aggregate: {compute: {n: sum(n)}}}
+sinks: {out: {from: total, stdout: {}, format: json}}
+`, sales, eventTime))
+		return millrace(t, "", append([]string{"run", path, "--data", data, "--listen", "none", "--sync", "os"}, flags...)...)
+	}
+	run("{field: at, out_of_order: 0s}").want(t, 0, `"n":2`)
+	run("at").want(t, 1, "its windows were final")
+	run("at", "--rebuild-state", "all", "--drop-state", "out").want(t, 0, `"n":3`)
+}

@@ -53,6 +53,43 @@ func TestStatedBoundContinuesARelease(t *testing.T) {
 	untilOutput(t, "[1,2,3,4,6,7,8,10]", "query", "SELECT array_agg(id ORDER BY id) AS ids FROM once", "-o", "json", "--brokers", addr)
 }
 
+// TestAReleasesFinalWindowsNeedAChoice: as a table, the windows would have counted twice in their topics.
+func TestAReleasesFinalWindowsNeedAChoice(t *testing.T) {
+	t.Parallel()
+	today, addr := serveArchive(t, "unbounded")
+	millrace(t, "", "plan", today.pipeline(t, "windows.yaml", "", ""), "--brokers", addr).want(t, exitUsage, "out_of_order: 0s")
+	files := []string{today.pipeline(t, "windows.yaml", ", key: ad", ""), today.pipeline(t, "shared.yaml", "", ""), today.pipeline(t, "closed.yaml", "", "")}
+	for _, path := range files {
+		for _, command := range []string{"plan", "run"} {
+			millrace(t, "", command, path, "--brokers", addr).want(t, exitFailed, "its windows were final", "out_of_order: 0s", "--rebuild-state")
+		}
+		startOn(t, addr, path, "--rebuild-state", "all")
+	}
+	produceTo(t, addr, "clicks", 0, laterClicks...)
+	minutes := []string{"a 00:00:00 3", "a 00:01:00 1", "b 00:00:00 2"}
+	untilCounts(t, addr, "closed:closed", minutes...)
+	minutes = append(minutes, "a 00:03:00 2", "b 00:01:00 1", "b 00:03:00 1", "b 00:04:00 1", "z 02:00:00 1", "z 05:00:00 1")
+	for _, sinkOrTopic := range []string{"windows:tumbling", "tumbling", "windows:query", "windows:live", "shared:shared"} {
+		untilCounts(t, addr, sinkOrTopic, minutes...)
+	}
+	untilCounts(t, addr, "windows:sessions", "a 00:00:05 4", "a 00:03:50 2", "b 00:00:20 2", "b 00:01:30 1", "b 00:03:40 2", "z 02:00:00 1", "z 05:00:00 1")
+}
+
+// TestAReleasesTableIsRebuiltByEventTime: the release kept click 5, which it had read last.
+func TestAReleasesTableIsRebuiltByEventTime(t *testing.T) {
+	t.Parallel()
+	today, addr := serveArchive(t, "unbounded")
+	startOn(t, addr, today.pipeline(t, "latest.yaml", "", ""), "--rebuild-state", "all")
+	untilOutput(t, "[6,7]", "query", "SELECT array_agg(id ORDER BY id) AS ids FROM 'latest:latest'", "-o", "json", "--brokers", addr)
+}
+
+// TestAReadersWindowsAreNotReplaced: hours.yaml has counted the final minutes, and would count the corrected ones again.
+func TestAReadersWindowsAreNotReplaced(t *testing.T) {
+	t.Parallel()
+	today, addr := serveArchive(t, "unbounded-chain")
+	millrace(t, "", "run", today.pipeline(t, "minutes.yaml", "", ""), "--rebuild-state", "all", "--brokers", addr).want(t, exitFailed, "pipeline hours", "a new topic")
+}
+
 // TestStatedBoundContinuesAChainOfARelease: the reader's open hour has the minutes that the release wrote.
 func TestStatedBoundContinuesAChainOfARelease(t *testing.T) {
 	t.Parallel()

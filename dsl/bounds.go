@@ -40,7 +40,7 @@ func (r *reader) checkBound(d *draft, unordered []*Node) {
 		return
 	}
 	e := r.errorf(d.verbPos, boundRule, "%s gives final results, so it must know how far out of order the rows of %s can be", d.inFile(), nodeNames(unordered))
-	e.Hint = boundLines(unordered) + ", with the longest delay of a row, or 0s if they are sorted"
+	e.Hint = boundLines(unordered)
 	if d.part == nil && windowOf(d.Node)["longest"].Set {
 		e.Hint += "; or remove longest, so that any row corrects its session"
 	}
@@ -56,7 +56,7 @@ func boundLines(sources []*Node) string {
 		}
 		lines = append(lines, line)
 	}
-	return strings.Join(lines, ", and ")
+	return strings.Join(lines, ", and ") + ", with the longest delay of a row (out_of_order: 0s suits sorted rows, and keeps the results of v0.3.0)"
 }
 
 func nodeNames(nodes []*Node) string {

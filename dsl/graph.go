@@ -90,6 +90,8 @@ type Node struct {
 	LatePorts [][]string
 	// OnLate is what happens to an operator's late rows if nothing reads their late port.
 	OnLate LateAction
+	// TakesCorrections is set if a sink gets a table only because the windows upstream are corrected.
+	TakesCorrections bool
 	// HasEventTime is set if rows of the main port, or of a sink's input, carry event time.
 	HasEventTime bool
 	// EventTime configures a source's event time; nil if it has none.

@@ -114,8 +114,14 @@ func (l *linter) late(n *Node) {
 	if n.Kind != Operator || n.DecidesLate || !slices.ContainsFunc(slices.Concat(n.LatePorts...), isRead) {
 		return
 	}
-	why := "it is not windowed"
-	if n.Op.Timing != nil || n.isQuery() && slices.ContainsFunc(n.query.parts, func(part *Node) bool { return part.Op != nil && part.Op.Timing != nil }) {
+	why, parts := "it is not windowed", []*Node{n}
+	if n.isQuery() {
+		parts = append(parts, n.query.parts...)
+	}
+	switch {
+	case slices.ContainsFunc(parts, func(part *Node) bool { return part.Op != nil && part.Op.Corrected != nil }):
+		why = "any row corrects its window"
+	case slices.ContainsFunc(parts, func(part *Node) bool { return part.Op != nil && part.Op.Timing != nil }):
 		why = "lateness is decided once, at the first windowed operator"
 	}
 	l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)

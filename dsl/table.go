@@ -200,10 +200,12 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 			d.Key = append(d.Key, spec.Value{Type: spec.String, Text: name, Pos: d.verbPos})
 		}
 	}
+	c := r.correctionOn(d.Inputs[0])
+	d.TakesCorrections = c.window != nil
 	if s.Tables {
 		return m.schema, true
 	}
-	if c := r.correctionOn(d.Inputs[0]); !c.allowsChanges(d.Node) {
+	if !c.allowsChanges(d.Node) {
 		d.singleWrite = c.refusal(d)
 		return m.schema, true
 	}

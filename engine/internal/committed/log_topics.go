@@ -164,10 +164,19 @@ func (l *Log) WarnOfSinkTopics(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)
 	defer cancel()
 	for _, w := range outputs.CheckTopics(ctx, l.client, l.plan.Graph) {
-		if l.seen.add(w.String()) {
+		if !l.replacesFinalResults(ctx, w.Sink) && l.seen.add(w.String()) {
 			l.logger.Warn(w.String())
 		}
 	}
+}
+
+// replacesFinalResults reports whether corrected windows are to replace a stream in a sink's topic, which turns on compaction.
+func (l *Log) replacesFinalResults(ctx context.Context, sink *dsl.Node) bool {
+	if !sink.TakesCorrections {
+		return false
+	}
+	last, err := outputs.Read(ctx, l.client.Cluster(), l.plan.Graph.Name)
+	return err == nil && slices.ContainsFunc(last.Sinks, func(s outputs.Sink) bool { return s.Topic == sink.Sink.Topic && !s.Table })
 }
 
 // defaultRetention is Kafka's log.retention.ms.

@@ -160,7 +160,7 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 		}
 	}
 	for _, in := range recorded {
-		if slices.ContainsFunc(present, in.is) || c.hasSnapshot(log, in) {
+		if slices.ContainsFunc(present, in.is) || c.hasSnapshot(log, in) || c.passesCorrectedWindows(log, n, in) {
 			continue
 		}
 		if !in.Former {
@@ -182,6 +182,20 @@ func (c *Epoch) hasSnapshot(log *Recorded, in Input) bool {
 	return !in.Former && slices.ContainsFunc(c.plan.Graph.Nodes, func(n *dsl.Node) bool {
 		return n.Kind == dsl.Source && n.Source.ReplaysAhead && in.is(c.inputOf(log, n, in.Index))
 	})
+}
+
+// passesCorrectedWindows reports whether an input reaches a node through windows that were final, and are now a table.
+// sourcesAt leaves such an input out, but it is no former input, since the rebuild of those windows reads it.
+func (c *Epoch) passesCorrectedWindows(log *Recorded, n *dsl.Node, in Input) bool {
+	for up := range plan.Feeding(c.plan.Graph, n) {
+		if up == nil || up == n || up.Op == nil || up.Op.Corrected == nil || log.Epoch.lacksOperator(c.StableName(up)) {
+			continue
+		}
+		if !in.Former && slices.ContainsFunc(c.sourcesAt(up, 0), func(source *dsl.Node) bool { return in.is(c.inputOf(log, source, 0)) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // sourcesAt returns the sources whose rows reach an input of a node. It leaves out the sources upstream of a stored

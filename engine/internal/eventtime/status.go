@@ -15,9 +15,10 @@ const ShortestDelay = 5 * time.Second
 // So a status has only facts that stay true as time passes. Whoever reads the statuses of all shards adds them up, and
 // calls Explain. Workers publish it as JSON.
 type SourceStatus struct {
-	Idle  time.Duration `json:"idle_ns,omitzero"` // as in Settings
-	Waits bool          `json:"waits,omitzero"`   // as in Settings
-	Topic bool          `json:"topic,omitzero"`   // its splits are partitions
+	Idle   time.Duration `json:"idle_ns,omitzero"` // as in Settings
+	Waits  bool          `json:"waits,omitzero"`   // as in Settings
+	Topic  bool          `json:"topic,omitzero"`   // its splits are partitions
+	Joined bool          `json:"joined,omitzero"`  // as in Settings
 
 	Writer string `json:"writer,omitzero"` // an upstream pipeline whose watermark it has read
 
@@ -72,7 +73,7 @@ type Wait struct {
 // waits for.
 func (s *Split) SourceStatus() (status SourceStatus, ok bool) {
 	newest := max(s.lastWatermark, Sub(s.maxEvent, s.disorder)) // an upstream pipeline can hold the watermark below the rows
-	status = SourceStatus{Idle: s.settings.Idle, Waits: s.settings.Waits, Writer: s.Writer(), Newest: newest, LastRow: s.lastRow}
+	status = SourceStatus{Idle: s.settings.Idle, Waits: s.settings.Waits, Joined: s.settings.Joined, Writer: s.Writer(), Newest: newest, LastRow: s.lastRow}
 	return status, s.table == nil || s.settings.Awaited
 }
 

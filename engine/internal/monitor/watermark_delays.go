@@ -118,6 +118,8 @@ func splitFix(s eventtime.SourceStatus) string {
 
 func silenceFix(s eventtime.SourceStatus) string {
 	switch {
+	case s.Waits && s.Joined:
+		return "the join waits for the table's next change, unless you replace `event_time.on_silence: wait` by a duration for `idle`"
 	case s.Waits && s.Idle == 0:
 		return "only newer rows close them, unless you set `event_time.idle` and `on_silence: advance`"
 	case s.Waits && s.Slowest.ID != "": // either remedy waits until that split is idle

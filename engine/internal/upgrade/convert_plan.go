@@ -233,7 +233,7 @@ func describeConversion(p *planner, s *OperatorState, requested bool) {
 	if p.policy.AcceptGap {
 		lacking = withConsent
 	}
-	outcome, reads := "the other columns keep their values, final results stay, and "+lacking, "no input"
+	outcome, reads := "the other columns keep their values, no result is deleted, and "+lacking, "no input"
 	if c.replay != nil {
 		s.Reads = c.replay.reads()
 		reads = describeReads(s.Reads)
@@ -257,7 +257,7 @@ func refuseDiscard(p *planner, s *OperatorState) {
 	s.Fate, s.Refused = StateRebuilt, true
 	s.Reason = "the edit replaces values that cannot be computed again, because " + c.irreplaceable
 	s.LateColumns = c.columns()
-	outcome := "the other columns keep their values, and final results stay"
+	outcome := "the other columns keep their values, and no result is deleted"
 	if len(c.added) > 0 {
 		outcome += "; " + withConsent
 	}

@@ -191,7 +191,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	case sweepable && (c.rebuilt || c.restored || c.was.Sweep || p.refreshRequested(c)):
 		s.refresh.stale = sweepStale
 		s.Reason += "; keys that the table lacks are deleted from " + target
-		if column, _ := c.sink.WindowKey(); column != "" {
+		if column, _ := c.sink.WindowKey(); column != "" && !c.sink.TakesCorrections {
 			s.Reason += ", except final windows whose input is gone"
 		}
 	case p.policy.drops(s.Operator), c.verdict != "" && !c.differs():

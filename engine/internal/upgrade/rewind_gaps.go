@@ -155,7 +155,7 @@ func (e *RewindGapError) Error() string {
 	if !e.earliest.IsZero() {
 		text += "\nthe earliest time to which a rewind works is " + timeText(e.earliest.UnixMicro()) + " (a rewind goes by the timestamps of a topic's records, not by their event times)"
 	}
-	return text + "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but other results and state may then differ"
+	return text + "\nto rewind with the input as it is now, add --accept-gap: final windows that lack input stay as they are, but totals, corrected windows and other state lose the missing rows"
 }
 
 // FindEarliest searches for the first whole second after the refused time for which works reports true. If it finds

@@ -104,7 +104,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	case r.plan.ListsOwnKeys(n):
 		mark = func() { r.last.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
-		if column, _ := n.WindowKey(); column != "" && !r.hasAllInput(n) {
+		if column, _ := n.WindowKey(); column != "" && !n.TakesCorrections && !r.hasAllInput(n) {
 			effect += ", except final windows whose input is gone"
 		}
 	case c.was.Keys != c.now.Keys || c.was.Sweep:

@@ -59,7 +59,7 @@ func (p *Plan) skipOtherShapes(described *client.Topic) {
 			which = "records from while the sink's keys or windows were changed"
 		}
 	}
-	if which != "" {
+	if which != "" && !t.sink.Corrected {
 		pipeline, _, _ := strings.Cut(p.q.Source, ":")
 		p.notef("%s are left out; %s", which, t.sink.ReshapeAdvice(pipeline))
 	}

@@ -147,7 +147,7 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 		if err != nil {
 			return nil, nil, err
 		}
-		if end != nil && s.follow(old, end, maxVersionBytes/len(o.Sinks)) && !s.rewoundUpTo(end) {
+		if end != nil && s.follow(old, end, maxVersionBytes/len(o.Sinks)) && !s.Corrected && !s.rewoundUpTo(end) {
 			changed = append(changed, *s)
 		}
 	}

@@ -72,6 +72,9 @@ type Sink struct {
 	Tagged bool `json:"tagged,omitzero"`
 	// Untagged, if not nil, is the end of the provisional records for which that does not hold.
 	Untagged *Mark `json:"untagged,omitempty"`
+	// Corrected is dsl.Node.TakesCorrections. A rebuild writes all such windows again, and a drop leaves a loss. So the
+	// records of other shapes need no mention.
+	Corrected bool `json:"corrected,omitzero"`
 	// WindowGrid is the Grid of the aggregate that has formed its windows. Grid itself can be that of a later top.
 	WindowGrid string `json:"window_grid,omitempty"`
 	// Since is where the records begin that fit this description; nil if all do.
@@ -153,6 +156,7 @@ func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
 	if s.Format == "" || s.Format == "lines" && len(s.Columns) > 1 {
 		s.Unreadable = "the values of its records do not have all its columns"
 	}
+	s.Corrected = n.TakesCorrections
 	if n.Forwards != nil {
 		s.Unreadable = forwardsRecords + " rather than writing rows"
 	}

@@ -35,7 +35,7 @@ func (s *Sink) Fitting() (since *Mark, others []FormerShape) {
 func (o *Outputs) Reshaped(before *Outputs) []Sink {
 	return slices.DeleteFunc(slices.Clone(o.Sinks), func(s Sink) bool {
 		old := before.predecessor(&s)
-		return old == nil || s.continues(old)
+		return old == nil || s.Corrected || s.continues(old)
 	})
 }
 
