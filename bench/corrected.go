@@ -108,9 +108,9 @@ func correctedAged(ctx context.Context, b *fixture) error {
 	c := readingWindows(noBound, "tumbling: 1s")
 	c.yaml += "options: {state_memory: 64MiB}\n"
 	return b.withTrial(ctx, c, readings.Append, func(t *trial) error {
-		w, sample := t.workers[0], b.keys/10
+		w, sample := t.workers[0], b.keys/4 // long enough for several compactions
 		var costs []float64
-		for _, n := range []int{sample, b.keys, sample} {
+		for _, n := range []int{sample, b.keys + b.keys/10 - sample, sample} {
 			if err := errors.Join(t.produce(ctx, 1), t.catchUp(ctx)); err != nil {
 				return err
 			}

@@ -213,10 +213,10 @@ func (t *Table) eachOnDisk(s Span, fn func(key, value []byte) (more bool, err er
 	return t.family.scanDisk(t.ns, s).each(fn)
 }
 
-// eachAway visits a partition's keys that are only on disk.
-func (t *Table) eachAway(partition int32, fn func(key, value []byte) (more bool, err error)) error {
-	return t.eachOnDisk(Span{Partition: partition}, func(key, value []byte) (bool, error) {
-		if t.inMemory(partition, key) != nil {
+// eachAway visits the keys of a span that are only on disk.
+func (t *Table) eachAway(s Span, fn func(key, value []byte) (more bool, err error)) error {
+	return t.eachOnDisk(s, func(key, value []byte) (bool, error) {
+		if t.inMemory(s.Partition, key) != nil {
 			return true, nil
 		}
 		return fn(key, value)
@@ -229,7 +229,7 @@ func (t *Table) isEmpty() bool {
 	empty := t.live == 0
 	found := func(_, _ []byte) (bool, error) { empty = false; return false, nil }
 	for _, p := range t.family.view.task.partitions {
-		if !empty || t.eachAway(p, found) != nil {
+		if !empty || t.eachAway(Span{Partition: p}, found) != nil {
 			return false
 		}
 	}

@@ -31,7 +31,7 @@
 //	keys in order             order.go, sort.go, scan.go, cursor.go
 //	the changelog             codec.go, pieces.go, entry.go, rename.go, sweep.go
 //	checkpoints and restores  checkpoint.go, ingest.go, position.go, load.go, restore.go, copy.go
-//	memory and spilling       budget.go, burst.go, evict.go, fetch.go, filter.go, blockcache.go, indexmemory.go
+//	memory and spilling       budget.go, burst.go, evict.go, fetch.go, filter.go, keystarts.go, blockcache.go, indexmemory.go
 //	reading from the disk     disk.go, direct.go, block.go, fileindex.go, filefilter.go, readpace.go
 //	the Pebble database       database.go, identity.go, lazy.go, fork.go, damage.go, health.go, compaction.go,
 //	                          reclaim.go, bufferedfs.go

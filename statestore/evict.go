@@ -119,6 +119,7 @@ func (t *Table) shrink(age uint32) {
 		task.evicted += int64(t.live - kept)
 	}
 	t.family.evictions++
+	t.starts = keyStarts{}
 	t.keepYounger(age, kept)
 	t.free = nil
 	t.undo = nil

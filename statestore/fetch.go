@@ -160,6 +160,16 @@ func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 		}
 	}
 	task.disk.misses, misses = misses, misses[:n]
+	n = 0
+	for _, m := range misses {
+		misses[n] = m
+		if isNew, err := t.hasNewStart(m, len(key(m.row))); err != nil {
+			return err
+		} else if !isNew {
+			n++
+		}
+	}
+	misses = misses[:n]
 	compare := func(a, b miss) int {
 		switch {
 		case a.partition != b.partition:

@@ -1,9 +1,14 @@
 package statestore
 
 import (
+	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
+	"github.com/zeebo/xxh3"
+
+	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -44,5 +49,47 @@ func TestPrefixFilter(t *testing.T) {
 			t.Errorf("the filter knows only %d of %d new prefixes", spared, prefixes)
 		}
 		must(t, s.Close())
+	}
+}
+
+// Behind millions of old windows, every key of a new window was looked for on disk.
+func TestKeysWithANewStartAreNotRead(t *testing.T) {
+	const keys = 200
+	s := openWithin(t, vfstest.NewMem(), NewBudget(4<<20))
+	defer s.Close()
+	task := restoreTask(t, s, []int32{0}, &changelog{})
+	family, err := task.View("a").Paged(0, Layout{Words: 1})
+	must(t, err)
+	counts := map[uint64]uint64{}
+	count := func(window uint64) (misses int64) {
+		k, sel, slots := Keys{Off: []int32{0}}, []int32{}, make([]Slot, keys)
+		for i := range int32(keys) {
+			k.Data = fmt.Append(binary.BigEndian.AppendUint64(k.Data, window), i)
+			k.Hash = append(k.Hash, xxh3.Hash(k.Data[k.Off[i]:]))
+			k.Off, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Partition, 0)
+			sel = append(sel, i)
+		}
+		table, before := family.At(0), task.Stats().Misses
+		must(t, table.Upsert(&k, sel, slots))
+		counts[window]++
+		for _, slot := range slots {
+			if table.Words()[slot]++; table.Words()[slot] != counts[window] {
+				t.Fatalf("window %d has the count %d, want %d", window, table.Words()[slot], counts[window])
+			}
+		}
+		task.Commit()
+		return task.Stats().Misses - before
+	}
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	for range 300 {
+		window := rng.Uint64N(100)
+		isNew := counts[window] == 0
+		if misses := count(window); isNew && misses > startRepeats {
+			t.Fatalf("the new window %d has %d misses", window, misses)
+		}
+		if rng.IntN(4) == 0 {
+			must(t, task.evict([]*Table{family.At(0)}, uint32(rng.IntN(4))))
+			family.At(0).dropFilter() // as when it outgrows the budget
+		}
 	}
 }

@@ -222,7 +222,7 @@ func (v *View) restoreLongTombstone(partition int32, key []byte, rec recordKey) 
 			check(t.appendKey(nil, t.row(uint32(e)-1)))
 		}
 	}
-	err := t.eachAway(partition, func(user, _ []byte) (bool, error) { check(user); return found == nil, nil })
+	err := t.eachAway(Span{Partition: partition}, func(user, _ []byte) (bool, error) { check(user); return found == nil, nil })
 	if err != nil || found == nil {
 		return err
 	}

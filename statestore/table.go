@@ -45,6 +45,7 @@ type Table struct {
 	created    bool     // created in the open epoch
 	spill      spill    // see fetch.go
 	filter     *keyFilter
+	starts     keyStarts
 	loaded     bool   // rows were read since the arena's last commit
 	size       int64  // bytes accounted to the budget
 	prefetched uint64 // keeps prefetch's loads from being optimized away

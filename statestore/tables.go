@@ -255,6 +255,7 @@ func (ts *Tables) detach(t *Table) {
 // checkpoint cannot mistake it for the old one.
 func (ts *Tables) recycle(t *Table) {
 	t.dropFilter()
+	t.starts = keyStarts{}
 	// Clearing a large index for a few keys would slow all windows that follow a burst.
 	worthKeeping := t.size <= smallTable || ts.large < maxLargeSpare && t.idx.limit <= 64*int(t.next)
 	if len(ts.spare) < maxSpare && worthKeeping {

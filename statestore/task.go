@@ -404,7 +404,7 @@ func (t *Table) eachLive(scratch *[]byte, fn func(partition int32, key, value []
 		}
 	}
 	for _, p := range t.family.view.task.partitions {
-		err := t.eachAway(p, func(key, value []byte) (bool, error) {
+		err := t.eachAway(Span{Partition: p}, func(key, value []byte) (bool, error) {
 			buf = append(buf[:prefix], key...)
 			return true, writeEntry(fn, p, buf, value, 0)
 		})

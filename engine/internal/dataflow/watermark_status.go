@@ -36,7 +36,7 @@ func (s *splitTask) reportWatermarkStatus(acks *Acks) {
 
 // warnOfRowsAhead follows a read. It logs once that the source's rows are dated ahead, if results wait for its watermark.
 func (s *splitTask) warnOfRowsAhead() {
-	if s.time.EndsAhead() && s.time.Progress() != nil {
+	if s.time.EndsAhead() && s.node.EventTime.Closes && s.time.Progress() != nil {
 		s.warn(s.node.Name, "a row is dated ahead of its record or of the present. Such rows count, but close no result: "+monitor.AheadFix)
 	}
 }

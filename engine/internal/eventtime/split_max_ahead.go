@@ -180,6 +180,8 @@ func (s *Split) writtenAt(r Row, now int64, following Following) (int64, error) 
 		return now, nil
 	case r.HasHeaders: // an upstream pipeline dates its records by event time, which can be another column. It also shuffles them.
 		return max(r.Timestamp, now), nil
+	case s.settings.Waits && r.EventTime > Add(r.Timestamp, doubtedJump): // it moves nothing, so spare the look ahead
+		return r.Timestamp, nil
 	}
 	floor := Sub(dated, max(doubtedJump, s.outOfOrder))
 	if isOld := r.EventTime < r.Timestamp-doubtedJump; isOld || floor <= s.MaxEventTime() {
