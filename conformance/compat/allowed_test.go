@@ -2,11 +2,15 @@
 
 package compat
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 const (
 	lineNumber = "a correction: the row is on line 19, which all later releases report; this one counted rows from 0"
 	rawLine    = "an addition: a row that fails for its event time now has its input in raw"
+	noBound    = "a correction: the pipeline had a bound that was guessed from a sample, and lost the rows beyond it"
 	oneType    = "a correction: this release gave a column that was only shown another type than one that was filtered"
 )
 
@@ -45,6 +49,18 @@ type expectation func(release session, command string) string
 // replace expects the release's output with one change.
 func replace(was, is string) expectation {
 	return func(s session, command string) string { return strings.Replace(s.outputs[command], was, is, 1) }
+}
+
+// savesWindows reports whether a command prints a pipeline with windows. Its name has a checksum of its text.
+func savesWindows(command string) bool {
+	return strings.Contains(command, "--window") && strings.Contains(command, "--as-pipeline")
+}
+
+var guessedBound = regexp.MustCompile(`(?m)^ +(out_of_order|idle|max_ahead): .*\n`)
+
+// withoutBound expects the release's pipeline with corrected windows.
+func withoutBound(s session, command string) string {
+	return guessedBound.ReplaceAllString(s.outputs[command], "")
 }
 
 // asAt expects what another release prints.

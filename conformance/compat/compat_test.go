@@ -42,6 +42,9 @@ func TestAnswersOfReleases(t *testing.T) {
 				then.allow(d)
 			}
 			for _, name := range slices.Sorted(maps.Keys(then.outputs)) {
+				if savesWindows(name) {
+					then.allow(difference{name, withoutBound, noBound})
+				}
 				if was, is := then.outputs[name], now.outputs[name]; was != is {
 					t.Errorf("%s\nthe release, with its allowed differences, gives\n%.1500s\ntoday's program gives\n%.1500s", name, fromDifference(was, is), fromDifference(is, was))
 				}

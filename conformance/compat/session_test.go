@@ -30,6 +30,7 @@ var (
 	queryInTable = regexp.MustCompile("(?m)\\| `(SELECT .*)` \\|$")
 	outFile      = regexp.MustCompile(`--out (\S+)`)
 	yamlComment  = regexp.MustCompile(`(?m)^ *#.*\n| +#.*`)
+	nameChecksum = regexp.MustCompile(`_query_\w+`)
 	tableHeader  = regexp.MustCompile(`^([a-z]\w*\s)+$`)
 	testDuration = regexp.MustCompile(` *\([\d.]+[µm]?s\)`)
 )
@@ -65,6 +66,9 @@ func (s *session) runExample(path string) {
 		s.goExample = s.goProgram(filepath.Clean(dir))
 		program = `"$GO_EXAMPLE"`
 	}
+	if dir == "examples/accounts/" { // a service with a command line of its own, which only has to build
+		return
+	}
 	text := s.read(path)
 	if strings.Contains(text, "\ntests:") {
 		s.outputs["test "+path] = testDuration.ReplaceAllString(s.shell(dir, program+" test "+file), "")
@@ -99,6 +103,9 @@ func (s *session) runQueries() {
 		}
 		if strings.Contains(command, "--as-pipeline") {
 			out = yamlComment.ReplaceAllString(out, "")
+		}
+		if savesWindows(command) {
+			out = nameChecksum.ReplaceAllString(out, "")
 		}
 		s.outputs[command] = out
 	}
