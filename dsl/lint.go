@@ -28,7 +28,6 @@ func Lint(g *Graph) spec.Errors {
 		l.late(n)
 		l.operator(n)
 		l.query(n)
-		l.tableDeletes(n)
 		l.sink(n)
 		l.topicLoop(n)
 		l.ownTable(n)

@@ -86,20 +86,6 @@ func (r *reader) tableEdges(e Edge) []Edge {
 	return []Edge{table}
 }
 
-// tableDeletes warns about a table topic whose tombstones do not carry the table's key.
-func (l *linter) tableDeletes(source *Node) {
-	if source.Kind != Source || connectors.LogTopic(source.Source) == "" || source.Source.Changes {
-		return
-	}
-	for _, name := range source.tableKey {
-		if source.Source.Schema.Index(name) >= 0 {
-			l.warn(source.Pos, "table-deletes", "tombstones in %s delete nothing, because they lack the key column %s", source.Name, name).Hint =
-				"if the topic has tombstones and its records' keys are this column, take it from there, record: {" + name + ": key}, instead of from its value; or set the topic's key_format if keys are not text"
-			return
-		}
-	}
-}
-
 // shown returns the node's name as written in the file.
 func (n *Node) shown() string {
 	return strings.TrimSuffix(strings.TrimSuffix(n.Name, tableSuffix), resultsSuffix)

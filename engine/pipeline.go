@@ -143,7 +143,9 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 		return nil, err
 	}
 	s := p.shard
-	s.Log.WarnOfSinkTopics(ctx)
+	if err := s.Log.CheckSinkTopics(ctx); err != nil {
+		return nil, err
+	}
 	if before, err := outputs.Read(ctx, o.Cluster, o.Graph.Name); err == nil { // otherwise no query reads its sinks
 		for _, sink := range outputs.Of(o.Graph).Reshaped(before) {
 			s.Logger.Warn(sink.ReshapeWarning(o.Graph.Name), "sink", sink.Name, "topic", sink.Topic)
@@ -242,6 +244,9 @@ func (o *Options) env(n *dsl.Node) connectors.Env {
 	}
 	if n.Forwards != nil {
 		env = env.WithService(connector.ForwardedTopics{Sources: n.Forwards, Named: plan.NamedTopics(g)})
+	}
+	if n.Kind == dsl.Source && plan.GivesKeys(g, n) {
+		env = env.WithService(connector.KeepKeys{})
 	}
 	if o.Services != nil {
 		env = o.Services.Extend(env)

@@ -17,7 +17,7 @@
 //
 // Those parts own most of a node's goroutines. Open starts the rest in followMetadata, and Close waits for them. One
 // goroutine tells the coordinators which partitions the node leads. Others drop the offsets of deleted topics, wait for
-// the node to become ready, watch the disk fill while the tier has a fault, and take the partitions offline if the disk
+// the node to become ready, watch the disk fill, and take the partitions offline if the disk
 // fails. The loops of the packages route, status and join run there too. [Listener.Serve] has a goroutine for each
 // bound socket, and one that registers the listener if that has failed before. A member that has a new address checks
 // it in a goroutine while the metadata opens.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/group"
@@ -55,7 +56,7 @@ type Node struct {
 	requests   *route.Requests
 	shareStore *route.Shares
 	observer   *status.Observer
-	growth     status.Growth
+	filling    atomic.Pointer[clusterapi.FillingDisk] // see watchGrowth
 
 	membership membership
 	peers      *peer.Network     // nil on a lone node

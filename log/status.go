@@ -78,7 +78,7 @@ func (o operator) report(ctx context.Context) status.Report {
 	if waits, _ := n.replicas.TierWaiting(); !waits && n.replicas.TierStats().Up {
 		r.TierStore = n.opts.Tier.String()
 	}
-	r.Backup = n.backupStatus()
+	r.Backup, r.Filling = n.backupStatus(), n.filling.Load()
 	for _, o := range n.outages(ctx) {
 		r.Silent = append(r.Silent, status.Silence{Node: o.Node, Via: o.Via, For: time.Since(o.Since)})
 	}

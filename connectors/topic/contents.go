@@ -33,7 +33,7 @@ func (w *batchWrite) contentsHeader(now time.Time) func() client.Header {
 	switch text := w.contents.text; {
 	case w.hasHeaders, text == "":
 		return nil
-	case text.IsTable(), w.key != nil && w.config.isCompacted(w.topic, now):
+	case text.IsTable(), (w.key != nil || !w.inputKeys.Empty()) && w.config.isCompacted(w.topic, now):
 		return w.contents.header
 	}
 	return nil

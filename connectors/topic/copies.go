@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
@@ -103,7 +104,7 @@ func (cs *copies) List(ctx context.Context, _ string) (found []pertable.Copy, _ 
 }
 
 func (cs *copies) readStates(ctx context.Context) (map[string]string, error) {
-	compact, tuning := map[string]string{"cleanup.policy": "compact"}, connector.TableTopicConfigs()
+	compact, tuning := map[string]string{"cleanup.policy": "compact"}, newtopic.TableConfigs()
 	delete(tuning, "cleanup.policy") // a cluster may refuse the tuning, but states must never expire
 	if err := cs.client.EnsureTopics(ctx, client.TopicSpec{Name: cs.states, Partitions: 1, Configs: compact, Tuning: tuning}); err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func planDecoding(in connectors.SourceInput) (*decoding, error) {
 		return nil, spec.Errorf(in.Config.Pos, "format", "the format %s has no rows that are deleted, which a table needs", in.Format.Name)
 	}
 	if in.Table && !d.changes && keys == nil {
-		if err := d.planTombstones(values); err != nil {
+		if err := d.planTombstones(); err != nil {
 			return nil, err
 		}
 	}
@@ -61,13 +61,12 @@ func planDecoding(in connectors.SourceInput) (*decoding, error) {
 }
 
 // planTombstones decides how a tombstone names its row, if neither the format nor key_format reads the records' keys.
-func (d *decoding) planTombstones(values codec.Decoder) error {
+func (d *decoding) planTombstones() error {
 	create := func() (*tombstoneKeys, error) { return newTombstoneKeys(d.row, d.tableKey, d.config.Values["zone"]) }
 	keys, err := create()
-	_, registered := values.(codec.MessageDecoder)
 	if keys != nil {
 		d.newTombstoneKeys = create
-	} else if registered {
+	} else {
 		d.undeletable = keyInValue(d.row, d.tableKey)
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/kafka/forwardtopic"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -101,18 +101,13 @@ func (f *family) list(ctx context.Context) error {
 
 // ensure creates a topic if it is missing, and checks the right to write it. A denied write would fail
 // the whole transaction.
-func (f *family) ensure(ctx context.Context, topic string) (err error) {
+func (f *family) ensure(ctx context.Context, topic string) error {
 	if f.client == nil {
 		return nil
 	}
-	spec := client.TopicSpec{Name: topic}
-	if f.forwards.Sources != nil {
-		if spec, err = forwardtopic.Spec(ctx, f.client, topic, f.forwards.Sources); err != nil {
-			return err
-		}
-	}
-	if f.compact {
-		spec.Tuning = connector.TableTopicConfigs()
+	spec, err := newtopic.Spec(ctx, f.client, topic, newtopic.Use{Table: f.compact, Writes: true, Forwards: f.forwards.Sources})
+	if err != nil {
+		return err
 	}
 	if err := f.client.EnsureTopics(ctx, spec); err != nil {
 		return err

@@ -73,5 +73,5 @@ func (r *reader) Records() *connector.ForwardedRecords {
 	return &r.kept.ForwardedRecords
 }
 
-// SawKey implements connector.ForwardingReader.
-func (r *reader) SawKey() bool { return r.sawKey }
+// Keys implements connector.KeyReader.
+func (r *reader) Keys() *connector.RecordKeys { return r.recordKeys }

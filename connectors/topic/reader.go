@@ -34,15 +34,15 @@ type reader struct {
 	keys        *keyColumns          // nil: the decoder reads all columns
 	tombstones  *tombstoneKeys       // nil: tombstones need no key columns from the reader
 	propagators tracecontext.Propagators
-	parts       *parts       // nil: only values are read
-	table       bool         // a record without a value deletes a row
-	undeletable error        // see decoding
-	intake      bool         // the records' keys are those of package intakelog
-	head        []byte       // the last one that the decoder was given
-	kept        *keptRecords // nil: no sink forwards them
-	takesNull   bool         // a record without a value is an ordinary row
-	sawKey      bool
-	outdated    []connector.Outdated // the records to leave out
+	parts       *parts                // nil: only values are read
+	table       bool                  // a record without a value deletes a row
+	undeletable error                 // see decoding
+	intake      bool                  // the records' keys are those of package intakelog
+	head        []byte                // the last one that the decoder was given
+	kept        *keptRecords          // nil: no sink forwards them
+	takesNull   bool                  // a record without a value is an ordinary row
+	recordKeys  *connector.RecordKeys // nil: no sink keeps them
+	outdated    []connector.Outdated  // the records to leave out
 	// batchRows is the maximum number of rows per Read.
 	batchRows   int
 	usualRows   int   // batchRows without LimitRows
@@ -99,6 +99,7 @@ func (r *reader) reset() {
 	r.out.Waited = 0
 	r.parts.reset()
 	r.kept.reset()
+	r.recordKeys.Reset()
 	r.traces.Reset()
 	r.watermarks.keepFrom(r.next)
 }
@@ -218,11 +219,17 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		if r.held = halt != nil; r.held {
 			return size, halt
 		}
-		r.sawKey = r.sawKey || it.Key != nil
+		r.keepKey(&it.Record)
 		r.next = it.Offset + 1
 		size += len(it.Key) + len(it.Value)
 	}
 	return size, nil
+}
+
+func (r *reader) keepKey(rec *record.Record) {
+	if rec.Key != nil && r.recordKeys != nil {
+		r.recordKeys.Add(rec.Offset, rec.Key)
+	}
 }
 
 // plain reports whether a record's value is all that its one row needs. Such records bypass add.

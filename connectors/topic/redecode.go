@@ -33,6 +33,7 @@ func (d *redecoder) Decode(ctx context.Context, from *connector.FailedRecord) (_
 	d.builder.Append(from.TimestampMs, from.Key, from.Value, from.Headers)
 	err := record.Each(d.builder.Finish(record.Plain()), func(rec *record.Record) bool {
 		rec.Offset = from.Offset
+		d.keepKey(rec)
 		halt = d.add(ctx, *rec, from)
 		return false
 	})

@@ -84,6 +84,8 @@ type router struct {
 	create     func(topic string) (*sink, error)
 	watermarks *watermarkHeaders // of all its sinks
 
+	inputKeys *connector.RecordKeys // of the next Write
+
 	routes map[string]*route // by topic
 	used   []*route          // those with rows
 	name   []byte            // reused
@@ -110,6 +112,9 @@ func (r *router) Open(ctx context.Context) error {
 	return nil
 }
 
+// KeepKeys implements connector.KeyKeepingSink.
+func (r *router) KeepKeys(keys *connector.RecordKeys) { r.inputKeys = keys }
+
 // Write implements connectors.LogSink.
 func (r *router) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(row int32, err error)) error {
 	for _, to := range r.used {
@@ -126,6 +131,7 @@ func (r *router) Write(b *columnar.Batch, out connectors.LogWriter, rowError fun
 		if r.records != nil {
 			to.Forward(r.records)
 		}
+		to.KeepKeys(r.inputKeys)
 		if err := to.Write(b.Select(to.rows), out, rowError); err != nil {
 			return err
 		}

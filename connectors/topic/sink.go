@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
@@ -19,8 +20,9 @@ type sink struct {
 	encoder        codec.Encoder // nil: it forwards values unchanged
 	env            codec.Env
 	opened         bool
-	key            recordKeys // nil: records have no key
-	nextPartition  int32      // partition of the next batch without keys
+	key            recordKeys            // nil: records have no key
+	inputKeys      *connector.RecordKeys // of the next Write; they stand in for key
+	nextPartition  int32                 // partition of the next batch without keys
 	config         *topicConfig
 	writesOldTimes bool // otherwise records carry the time of writing
 	headers        *headerEncoder
@@ -70,6 +72,9 @@ func (s *sink) prepare(ctx context.Context, do prepare) error {
 
 // MarkProvisional implements connector.ProvisionalSink.
 func (s *sink) MarkProvisional(hashes []uint64) { s.hashes = hashes }
+
+// KeepKeys implements connector.KeyKeepingSink.
+func (s *sink) KeepKeys(keys *connector.RecordKeys) { s.inputKeys = keys }
 
 // Write implements connectors.LogSink.
 func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(row int32, err error)) error {
@@ -166,6 +171,10 @@ func (w *batchWrite) encode(row int32) (err error) {
 		}
 		if key != nil {
 			m.Partition, m.Key = record.Partition(key, w.partitions), c.extend(append(c.text, key...))
+		}
+	} else if !w.inputKeys.Empty() && b.Pos != nil {
+		if m.Key = w.inputKeys.At(b.Pos.Offset[row]); m.Key != nil {
+			m.Partition = record.Partition(m.Key, w.partitions)
 		}
 	}
 	if !deleted && len(w.headers.columns) > 0 {

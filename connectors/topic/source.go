@@ -162,6 +162,9 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 	if _, forwarded := connectors.Service[connector.ForwardedTopics](s.env); forwarded {
 		r.kept = newKeptRecords(split.Partition, s.partitions.Load())
 	}
+	if _, keeps := connectors.Service[connector.KeepKeys](s.env); keeps {
+		r.recordKeys = new(connector.RecordKeys)
+	}
 	r.propagators, _ = tracecontext.FromEnv()
 	r.pos = columnar.Positions{Source: s.node, Split: split.ID, Partition: split.Partition}
 	return r, nil

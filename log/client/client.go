@@ -30,6 +30,7 @@ type Client struct {
 	meta    *metadata
 
 	warnedAt atomic.Pointer[time.Time] // of ErrUnreadable
+	millrace atomic.Pointer[bool]      // the answer of IsMillrace
 }
 
 // New returns a client of a cluster.

@@ -9,7 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millrace/millrace/internal/fetchpace"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/record"
@@ -29,6 +32,14 @@ const (
 const maxPartitionBytes = 256 << 20
 
 const defaultMaxWait = 100 * time.Millisecond
+
+// Apply sets the level of a request. ReadUncommitted then holds for every topic of the built-in log too.
+func (i Isolation) Apply(req *kmsg.FetchRequest) {
+	req.IsolationLevel = int8(i)
+	if i == ReadUncommitted {
+		clusterapi.Put(&req.UnknownTags, clusterapi.UncommittedRequest{})
+	}
+}
 
 // FetcherOptions configures a Fetcher; the zero value reads uncommitted.
 type FetcherOptions struct {

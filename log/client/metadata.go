@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -257,4 +258,20 @@ func newTopic(t *kmsg.MetadataResponseTopic) (*Topic, error) {
 		topic.Partitions[p.Partition] = Partition{Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR}
 	}
 	return topic, nil
+}
+
+// IsMillrace reports whether the brokers are Millrace's. It makes one attempt, and remembers the answer.
+func (c *Client) IsMillrace(ctx context.Context) (bool, error) {
+	if known := c.millrace.Load(); known != nil {
+		return *known, nil
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "unknown"
+	resp, err := req.RequestWith(ctx, c.cluster)
+	if err != nil {
+		return false, fmt.Errorf("ask for the brokers' features: %w", err)
+	}
+	ours := slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == clusterapi.VersionFeature })
+	c.millrace.Store(&ours)
+	return ours, nil
 }

@@ -36,6 +36,9 @@ func (e *RefusedRecords) Error() string {
 	if r := e.Records[0].Reason; r != "" {
 		return fmt.Sprintf("%v: %s", e.Cause, r)
 	}
+	if r := e.Records[0]; errors.Is(e.Cause, ErrRecordTooLarge) {
+		return fmt.Sprintf("%v; %s", e.Cause, raiseLimit(e.Partition.Topic, len(r.Key)+len(r.Value)))
+	}
 	return e.Cause.Error()
 }
 

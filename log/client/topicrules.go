@@ -151,8 +151,7 @@ func (a *accumulator) admit(q *queue, timestampMs int64, key []byte) error {
 }
 
 // appendAlone adds an oversized record as its own batch; q.mu is held and q.open is
-// empty. With ProducerOptions.Compression, the size check is left to the broker. A topic's codec
-// does not lift it, since a broker's refusal costs the whole transaction.
+// empty. If the batch is compressed, the size check is left to the broker.
 func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte, headers []Header) error {
 	limit := a.singleRecordLimit(q.limits)
 	if q.open.AppendWithin(limit, timestampMs, key, value, headers) {
@@ -167,13 +166,18 @@ func (a *accumulator) appendAlone(q *queue, timestampMs int64, key, value []byte
 	for _, h := range headers {
 		size += len(h.Key) + len(h.Value)
 	}
-	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d (max.message.bytes)", q.tp, ErrRecordTooLarge, size, limit)
+	return fmt.Errorf("%s: %w: it has %d bytes, and the topic takes batches of up to %d; %s", q.tp, ErrRecordTooLarge, size, limit, raiseLimit(q.tp.Topic, size))
+}
+
+// raiseLimit returns the advice that lets a topic take a record of that size, with room for its successors.
+func raiseLimit(topic string, sizeBytes int) string {
+	return fmt.Sprintf("to take it, run `millrace config set topic/%s max.message.bytes=%d`", topic, (sizeBytes>>20+2)<<20)
 }
 
 // singleRecordLimit returns the known size limit of a single-record batch.
 func (a *accumulator) singleRecordLimit(l *topicLimits) int {
 	limit := maxRecordBytes
-	if a.codec != record.None {
+	if a.codecFor(l) != record.None {
 		return limit
 	}
 	if r := l.rules.Load(); r != nil && r.maxBytes > 0 {

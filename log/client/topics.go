@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -255,4 +256,10 @@ func (c *Client) TopicConfigs(ctx context.Context, name string) (map[string]stri
 		}
 	}
 	return configs, nil
+}
+
+// Expires reports whether retention deletes the records of a topic with these TopicConfigs.
+func Expires(configs map[string]string) bool {
+	limits := func(key string) bool { return configs[key] != "" && !strings.HasPrefix(configs[key], "-") }
+	return strings.Contains(configs["cleanup.policy"], "delete") && (limits("retention.ms") || limits("retention.bytes"))
 }

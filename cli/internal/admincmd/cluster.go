@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
-	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -73,7 +72,7 @@ If an older version created the data directory, the command first asks to raise 
 					if err := ask.Confirm(c, "A cluster needs a higher feature level.\n"+finalizeQuestion(s.NeedsLevel)); err != nil {
 						return err
 					}
-					if err := ctl.Finalize(ctx, launch.VersionFeature, s.NeedsLevel, false); err != nil {
+					if err := ctl.Finalize(ctx, clusterapi.VersionFeature, s.NeedsLevel, false); err != nil {
 						return err
 					}
 				}
@@ -112,7 +111,7 @@ millrace cluster info shows the current level.`,
 					return err
 				}
 			}
-			err := ctl.Finalize(ctx, launch.VersionFeature, level, dryRun)
+			err := ctl.Finalize(ctx, clusterapi.VersionFeature, level, dryRun)
 			if errors.Is(err, kerr.InvalidUpdateVersion) {
 				return fmt.Errorf("%w; a level can only rise, and only once every node runs a version that supports it", err)
 			} else if err != nil {
@@ -122,7 +121,7 @@ millrace cluster info shows the current level.`,
 			if dryRun {
 				verb = "can be"
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", launch.VersionFeature, level, verb)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", clusterapi.VersionFeature, level, verb)
 			return err
 		})
 	}
@@ -150,7 +149,7 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 	if err != nil {
 		return 0, err
 	}
-	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == launch.VersionFeature })
+	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == clusterapi.VersionFeature })
 	if i < 0 {
 		return 0, clusterctl.ErrNoStatus
 	}
@@ -163,5 +162,5 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 }
 
 func finalizeQuestion(level int16) string {
-	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", launch.VersionFeature, level)
+	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", clusterapi.VersionFeature, level)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/internal/run/launch"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -145,7 +145,7 @@ func checkImportTarget(ctx context.Context, ctl *clusterctl.Client) error {
 		return err
 	}
 	features, err := describeFeatures(ctx, ctl)
-	if err == nil && !slices.ContainsFunc(features, func(f featureInfo) bool { return f.Name == launch.VersionFeature && f.Finalized >= level }) {
+	if err == nil && !slices.ContainsFunc(features, func(f featureInfo) bool { return f.Name == clusterapi.VersionFeature && f.Finalized >= level }) {
 		return fmt.Errorf(`an import needs a higher feature level: upgrade every node, and run "millrace cluster finalize %d"`, level)
 	}
 	return err
@@ -278,7 +278,7 @@ func importRows(topics []importer.Progress, before map[string]int64, elapsed tim
 	rows := [][]string{{"TOPIC", "STATE", "PARTITIONS", "COPIED", "RATE", "LAG"}}
 	for _, t := range topics {
 		rate := float64(max(t.Bytes-before[t.Topic], 0)) / max(elapsed, time.Millisecond).Seconds()
-		rows = append(rows, []string{t.Topic, string(t.State), fmt.Sprint(t.Partitions), clusterctl.Bytes(t.Bytes), clusterctl.Bytes(int64(rate)) + "/s", fmt.Sprint(t.Lag)})
+		rows = append(rows, []string{t.Topic, string(t.State), fmt.Sprint(t.Partitions), bytesize.Format(t.Bytes), bytesize.Format(int64(rate)) + "/s", fmt.Sprint(t.Lag)})
 	}
 	return rows
 }

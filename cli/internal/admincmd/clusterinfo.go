@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/internal/run/launch"
+	"github.com/millrace/millrace/internal/text/bytesize"
 )
 
 // clusterInfo is the output of cluster info.
@@ -112,7 +112,7 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 	if info.Features, err = describeFeatures(ctx, ctl); err != nil {
 		return info, err
 	}
-	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == launch.VersionFeature }) {
+	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == clusterapi.VersionFeature }) {
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
 			info.Controller = s.Controller
@@ -303,7 +303,7 @@ func printNodes(out io.Writer, info clusterInfo) error {
 		} else if n.OutOfSync > 0 && n.Answers() {
 			behind = term.Plural(n.OutOfSync, "partition", "partitions")
 			if n.BacklogBytes > 0 {
-				behind += ", " + clusterctl.Bytes(n.BacklogBytes)
+				behind += ", " + bytesize.Format(n.BacklogBytes)
 			}
 		}
 		rows = append(rows, []string{fmt.Sprint(n.ID), state, votes, leads, fmt.Sprint(n.Replicas), disk, cmp.Or(n.Address, "-"), behind})

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/placement"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -255,7 +256,7 @@ func (p *movePlan) print(out io.Writer, sizes clusterctl.Sizes, detailed bool) e
 		}
 		bytes := sizes.Missing(name, adding)
 		total += bytes
-		rows = append(rows, []string{name.Topic, fmt.Sprint(name.Partition), fmt.Sprint(m.Partition.Replicas), fmt.Sprint(m.Target), clusterctl.Bytes(bytes)})
+		rows = append(rows, []string{name.Topic, fmt.Sprint(name.Partition), fmt.Sprint(m.Partition.Replicas), fmt.Sprint(m.Target), bytesize.Format(bytes)})
 	}
 	if detailed {
 		if err := term.PrintTable(out, rows); err != nil {
@@ -270,20 +271,20 @@ func (p *movePlan) print(out io.Writer, sizes clusterctl.Sizes, detailed bool) e
 		free := "-"
 		note := ""
 		if n.DiskTotalBytes > 0 {
-			free = clusterctl.Bytes(n.DiskTotalBytes - n.DiskUsedBytes)
+			free = bytesize.Format(n.DiskTotalBytes - n.DiskUsedBytes)
 			if n.DiskUsedBytes+receives[n.ID] > n.DiskTotalBytes {
 				note = "does not fit"
 			}
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(n.ID), fmt.Sprintf("%d -> %d", b.leads, a.leads), fmt.Sprintf("%d -> %d", b.replicas, a.replicas),
-			clusterctl.Bytes(receives[n.ID]), free, note,
+			bytesize.Format(receives[n.ID]), free, note,
 		})
 	}
 	if err := term.PrintTable(out, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(out, "\n%s to reassign, %s to copy\n", term.Plural(len(p.moves), "partition", "partitions"), clusterctl.Bytes(total))
+	_, err := fmt.Fprintf(out, "\n%s to reassign, %s to copy\n", term.Plural(len(p.moves), "partition", "partitions"), bytesize.Format(total))
 	return err
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/queue"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/internal/wait"
@@ -46,11 +47,11 @@ func (f *consumeFlags) checkShare(c *cobra.Command) error {
 		return term.Usagef("--share is empty: name a share group")
 	case given("from"):
 		return term.Usagef("--from does not go with --share, since the group has one position for all members: move it with `millrace group seek %s --to WHERE`, "+
-			"or before its first use run `%s share.auto.offset.reset=earliest`", group, config)
+			"or before its first use run `%s share.auto.offset.reset=latest` to skip the records that are there", group, config)
 	case given("partition"):
 		return term.Usagef("--partition does not go with --share, since the group assigns the partitions: leave it out")
 	case given("uncommitted"):
-		return term.Usagef("--uncommitted does not go with --share: a share group reads uncommitted records unless you run `%s share.isolation.level=read_committed`", config)
+		return term.Usagef("--uncommitted does not go with --share: the group decides for all members: run `%s share.isolation.level=read_uncommitted`", config)
 	}
 	return nil
 }
@@ -112,7 +113,7 @@ func (s *shareConsumer) prepare(ctx context.Context) error {
 	}) {
 		return errors.New("the cluster has no share groups: upgrade all nodes and run `millrace cluster finalize`; Apache Kafka needs 4.2 or newer, with the feature share.version")
 	}
-	s.millrace = slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "millrace.version" })
+	s.millrace = slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == clusterapi.VersionFeature })
 	if s.term.OutIsFile() { // an unwritable one must not cost the records a delivery
 		if _, err := s.term.Write(nil); err != nil {
 			return err
@@ -133,7 +134,7 @@ func (s *shareConsumer) prepare(ctx context.Context) error {
 	s.bounds = v.Bounds(ctx, partitions, logview.Target{}, client.ReadCommitted)
 	hasRecords := slices.ContainsFunc(partitions, func(tp client.TopicPartition) bool { return s.bounds[tp].End > s.bounds[tp].Start })
 	if s.reset = s.offsetReset(ctx); len(positions) == 0 && hasRecords && s.reset == "latest" {
-		s.term.Warn("notice", fmt.Sprintf("share group %s is new to %s, so by default it skips the records that are already there. To get them, stop its members and run `millrace group seek %s --to start --topic %[2]s`",
+		s.term.Warn("notice", fmt.Sprintf("share group %s is new to %s and has share.auto.offset.reset=latest, so it skips the records that are already there. To get them, stop its members and run `millrace group seek %s --to start --topic %[2]s`",
 			s.share, s.topic, shell.Quote(s.share)))
 	}
 	return nil
@@ -146,6 +147,9 @@ func (s *shareConsumer) offsetReset(ctx context.Context) string {
 		if c.Key == "share.auto.offset.reset" {
 			return deref(c.Value)
 		}
+	}
+	if s.millrace {
+		return "earliest"
 	}
 	return "latest"
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/kafka/logview"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -46,8 +46,8 @@ func (t *topicInfo) printTier(out io.Writer) error {
 		}
 		known = true
 		lag := time.Duration(p.Tier.UploadLagMs) * time.Millisecond
-		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Tier.LocalStart), clusterctl.Bytes(*p.SizeBytes),
-			clusterctl.Bytes(p.Tier.SizeBytes), clusterctl.Bytes(p.Tier.BacklogBytes), lag.Round(time.Second).String()})
+		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Tier.LocalStart), bytesize.Format(*p.SizeBytes),
+			bytesize.Format(p.Tier.SizeBytes), bytesize.Format(p.Tier.BacklogBytes), lag.Round(time.Second).String()})
 	}
 	switch {
 	case known:

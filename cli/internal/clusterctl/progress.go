@@ -3,6 +3,8 @@ package clusterctl
 import (
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/text/bytesize"
 )
 
 // rateWindow is long enough to even out the pauses between partitions, and short enough to
@@ -26,27 +28,15 @@ func (m *Meter) Observe(now time.Time, bytes int64) string {
 	for len(m.samples) > 1 && now.Sub(m.samples[1].at) >= rateWindow {
 		m.samples = m.samples[1:]
 	}
-	text := Bytes(bytes) + " to copy"
+	text := bytesize.Format(bytes) + " to copy"
 	elapsed, gained := now.Sub(m.samples[0].at), m.samples[0].bytes-bytes
 	if elapsed < time.Second || gained <= 0 || bytes == 0 {
 		return text
 	}
 	rate := float64(gained) / elapsed.Seconds()
-	text += " at " + Bytes(int64(rate)) + "/s"
+	text += " at " + bytesize.Format(int64(rate)) + "/s"
 	if seconds := float64(bytes) / rate; seconds < (1000 * time.Hour).Seconds() {
 		text += fmt.Sprintf(", about %v left", time.Duration(max(seconds, 1))*time.Second)
 	}
 	return text
-}
-
-// Bytes formats a size for people: 512 B, 1.2 GiB.
-func Bytes(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	size, unit := float64(n)/1024, 0
-	for ; size >= 1024; unit++ {
-		size /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
 }

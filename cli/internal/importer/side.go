@@ -201,7 +201,7 @@ func (s *side) fetch(ctx context.Context, level client.Isolation, reads ...*read
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxBytes = 1, fetchBytes
 	req.MaxWaitMillis = fetchWaitMs
-	req.IsolationLevel = int8(level)
+	level.Apply(req)
 	for _, r := range reads {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != r.Topic {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: r.Topic, TopicID: r.topicID})

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/run/launch"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
 )
@@ -114,7 +114,7 @@ func (r *restoreCommand) printPlan(w io.Writer, plan log.RestorePlan) {
 	fmt.Fprintf(w, "cluster  %s\n", plan.ClusterID)
 	fmt.Fprintf(w, "backup   %s (the oldest is %s)\n", plan.Time.Format(backupTimeLayout), plan.Oldest.Format(backupTimeLayout))
 	fmt.Fprintf(w, "content  %s, %s, up to %s to download\n", term.Plural(plan.Topics, "topic", "topics"),
-		term.Plural(plan.Partitions, "partition", "partitions"), clusterctl.Bytes(plan.Bytes))
+		term.Plural(plan.Partitions, "partition", "partitions"), bytesize.Format(plan.Bytes))
 	if r.dryRun || len(r.options.Topics) > 0 {
 		for _, name := range plan.TopicNames {
 			fmt.Fprintf(w, "topic    %s\n", name)

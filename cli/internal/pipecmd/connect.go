@@ -86,15 +86,20 @@ func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) 
 	}
 }
 
-// withTopics adds the warnings about the topics of sinks to a checker.
+// withTopics adds the findings about the topics of sinks to a checker.
 func withTopics(ctx context.Context, c *client.Client, check checker) checker {
 	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
 		errs, warnings = check(g)
 		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 		defer cancel()
-		for _, w := range append(outputs.CheckTopics(ctx, c, g), outputs.CheckKeys(ctx, c, g)...) {
-			e := spec.Errorf(w.Sink.Pos, w.Rule, "sink %s: %s", w.Sink.Name, w.Problem)
-			e.Hint, warnings = w.Fix, append(warnings, e)
+		for _, f := range outputs.CheckTopics(ctx, c, g) {
+			e := spec.Errorf(f.Sink.Pos, f.Rule, "sink %s: %s", f.Sink.Name, f.Problem)
+			e.Hint = f.Fix
+			if f.Refuses {
+				errs = append(errs, e)
+			} else {
+				warnings = append(warnings, e)
+			}
 		}
 		return errs, warnings
 	}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/run/pipeview"
+	"github.com/millrace/millrace/internal/text/bytesize"
 )
 
 // statusFlags holds the flags of pipeline status.
@@ -197,7 +197,7 @@ func connectorNotes(p pipeview.Pipeline) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s: snapshot at %s of about %s", connectorName(n.ID), term.Thousands(n.Snapshot.Done), term.Quantity(n.Snapshot.Total, "row")))
 		}
 		if n.Backlog != nil {
-			lines = append(lines, fmt.Sprintf("%s: backlog of %s", connectorName(n.ID), clusterctl.Bytes(*n.Backlog)))
+			lines = append(lines, fmt.Sprintf("%s: backlog of %s", connectorName(n.ID), bytesize.Format(*n.Backlog)))
 		}
 		if n.Outage != "" && n.Outage != p.Error {
 			lines = append(lines, n.Outage)
@@ -211,7 +211,7 @@ func stateRows(p pipeview.Pipeline) [][]string {
 	for _, n := range p.Nodes {
 		if s := n.State; s != nil {
 			rows = append(rows, []string{
-				n.ID, clusterctl.Bytes(s.Bytes), term.Thousands(s.Keys - s.KeysOnDisk), clusterctl.Bytes(s.DiskBytes), term.Thousands(s.KeysOnDisk),
+				n.ID, bytesize.Format(s.Bytes), term.Thousands(s.Keys - s.KeysOnDisk), bytesize.Format(s.DiskBytes), term.Thousands(s.KeysOnDisk),
 				term.Thousands(s.Misses), term.Thousands(s.Evictions), seconds(s.StalledSeconds, time.Millisecond),
 			})
 		}

@@ -55,6 +55,9 @@ func (r *Report) addCluster(c logview.Cluster) {
 		case found.Kind == clusterapi.TierFault: // names of objects are too long for a title
 			p.Title = fmt.Sprintf("Tiered storage needs attention on node %d", found.Node)
 			_, p.Cause, _ = strings.Cut(found.Text, ": ")
+		case found.Kind == clusterapi.DiskFilling:
+			p.Title = fmt.Sprintf("The disk of node %d is filling", found.Node)
+			_, p.Cause, _ = strings.Cut(found.Text, ": ")
 		case found.Kind == clusterapi.BackupOverdue:
 			p.Title, p.Cause, _ = strings.Cut(p.Title, ": ")
 		case found.Kind == clusterapi.BackupFaulty:

@@ -60,6 +60,8 @@ var kinds = []kind{
 		advice: "Read the node's log messages, and check its disk and its clock."},
 	{name: string(clusterapi.TierFault), severity: warning, link: nodesPage,
 		advice: "Remove the cause; the node then continues by itself. Until then old records may be unreadable, and the disks may fill."},
+	{name: string(clusterapi.DiskFilling), severity: warning, link: nodesPage,
+		advice: "Topics keep their records until you set a retention. Once the disk is full, the node refuses writes."},
 	{name: string(clusterapi.BackupOverdue), severity: warning, link: nodesPage,
 		advice: "Remove the cause; backups then continue by themselves. Until then a restore loses all that is newer."},
 	{name: string(clusterapi.BackupFaulty), severity: warning, link: nodesPage,

@@ -4,18 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/kafka/forwardtopic"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
@@ -55,8 +52,11 @@ func SplitsSpec(p *plan.Plan) client.TopicSpec {
 func ChangelogSpec(p *plan.Plan) client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.ChangelogTopic(), Partitions: int32(p.Graph.Options.StatePartitions),
-		Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: milliseconds(tombstoneRetention)},
-		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes), segmentAgeConfig: milliseconds(changelogSegmentAge)},
+		Configs: map[string]string{"cleanup.policy": "compact"},
+		Tuning: map[string]string{
+			"segment.bytes": strconv.Itoa(changelogSegmentBytes), segmentAgeConfig: milliseconds(changelogSegmentAge),
+			retentionConfig: milliseconds(tombstoneRetention), // Redpanda refuses it on a topic with Tiered Storage
+		},
 	}
 }
 
@@ -66,19 +66,12 @@ func TrimmedSpec(name string, partitions int32) client.TopicSpec {
 	return client.TopicSpec{
 		Name: name, Partitions: partitions,
 		Configs: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"},
-		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes)},
+		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes), "max.message.bytes": strconv.Itoa(newtopic.MaxBatchBytes)},
 	}
 }
 
-// lateBatchBytes is max.message.bytes of the topic of late rows. An error row has its record twice, once in base64.
-const lateBatchBytes = 8 << 20
-
 // LateSpec returns the settings of the topic of late rows, which never expire.
-func LateSpec(p *plan.Plan) client.TopicSpec {
-	spec := TrimmedSpec(p.LateTopic(), 1)
-	spec.Tuning["max.message.bytes"] = strconv.Itoa(lateBatchBytes)
-	return spec
-}
+func LateSpec(p *plan.Plan) client.TopicSpec { return TrimmedSpec(p.LateTopic(), 1) }
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
@@ -91,7 +84,7 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 		return nil
 	}
 	policy := configs["cleanup.policy"]
-	if err != nil || !strings.Contains(policy, "delete") || configs["retention.ms"] == "-1" && configs["retention.bytes"] == "-1" {
+	if err != nil || !client.Expires(configs) {
 		return err
 	}
 	err = fmt.Errorf("topic %s has cleanup.policy=%s, so retention would delete the pipeline's state or positions: run `millrace config set topic/%[1]s cleanup.policy=compact`", topic, policy)
@@ -107,46 +100,11 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 // EnsureTopics creates missing source, sink and internal topics. If again is set, it leaves out the topics of sources:
 // they were deleted while the pipeline ran, and an empty topic would block their restore from a backup.
 func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
-	specs := []client.TopicSpec{SplitsSpec(l.plan)}
-	retention, err := l.sinkRetention(ctx)
-	if err != nil {
-		return fmt.Errorf("create the pipeline's topics: %w", err)
-	}
-	for _, t := range l.plan.Topics() {
-		spec := client.TopicSpec{Name: t.Name}
-		if t.Table && t.Writes {
-			spec.Tuning = connector.TableTopicConfigs()
-		} else if t.Table { // a source may need the table's history
-			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
-		} else if sources := l.plan.ForwardedTo(t.Name); sources != nil {
-			if spec, err = forwardtopic.Spec(ctx, l.client, t.Name, sources); err != nil {
-				return fmt.Errorf("create the pipeline's topics: %w", err)
-			}
-		} else if ms, longer := retention[t.Name]; longer {
-			spec.Tuning = map[string]string{"retention.ms": strconv.FormatInt(ms, 10)}
-		}
-		if !t.Own && !(again && t.Reads) {
-			specs = append(specs, spec)
-		}
-	}
-	if len(l.plan.Stages) > 0 {
-		specs = append(specs, ChangelogSpec(l.plan))
-	}
-	for _, n := range l.plan.Intakes() {
-		specs = append(specs, intakeSpec(l.plan.SourceTopic(n)))
-	}
-	if l.plan.HasArrivalsTopic() {
-		spec, err := l.arrivalsSpec(ctx)
-		if err != nil {
-			return fmt.Errorf("create the pipeline's topics: %w", err)
-		}
-		specs = append(specs, spec)
-	}
 	var absent []*dsl.Node
 	if !again {
 		absent = l.absentSources(ctx)
 	}
-	if err := l.client.EnsureTopics(ctx, specs...); err != nil {
+	if err := l.createTopics(ctx, again); err != nil {
 		return fmt.Errorf("create the pipeline's topics: %w", err)
 	}
 	for _, n := range absent {
@@ -155,63 +113,64 @@ func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
 	if len(l.plan.Stages) > 0 {
 		l.limitSegmentAge(ctx)
 	}
-	l.WarnOfSinkTopics(ctx)
-	return nil
+	return l.CheckSinkTopics(ctx)
 }
 
-// WarnOfSinkTopics warns once of each sink whose topic deletes records that are still needed.
-func (l *Log) WarnOfSinkTopics(ctx context.Context) {
+// createTopics begins with the topics that the pipeline reads, since the settings of others follow from theirs.
+func (l *Log) createTopics(ctx context.Context, again bool) error {
+	read := slices.DeleteFunc(l.plan.Topics(), func(t plan.Topic) bool { return t.Own || !t.Reads || again })
+	specs, err := l.specsOf(ctx, read)
+	if err == nil && len(specs) > 0 {
+		err = l.client.EnsureTopics(ctx, specs...)
+	}
+	if err != nil {
+		return err
+	}
+	if specs, err = l.specsOf(ctx, slices.DeleteFunc(l.plan.Topics(), func(t plan.Topic) bool { return t.Own || t.Reads })); err != nil {
+		return err
+	}
+	specs = slices.Insert(specs, 0, SplitsSpec(l.plan))
+	if len(l.plan.Stages) > 0 {
+		specs = append(specs, ChangelogSpec(l.plan))
+	}
+	for _, n := range l.plan.Intakes() {
+		specs = append(specs, TrimmedSpec(l.plan.SourceTopic(n), 1))
+	}
+	if l.plan.HasArrivalsTopic() {
+		spec, err := l.arrivalsSpec(ctx)
+		if err != nil {
+			return err
+		}
+		specs = append(specs, spec)
+	}
+	return l.client.EnsureTopics(ctx, specs...)
+}
+
+func (l *Log) specsOf(ctx context.Context, topics []plan.Topic) (specs []client.TopicSpec, err error) {
+	for _, t := range topics {
+		spec, err := newtopic.Spec(ctx, l.client, t.Name, newtopic.Use{Table: t.Table, Writes: t.Writes, Forwards: l.plan.ForwardedTo(t.Name)})
+		if err != nil {
+			return nil, err
+		}
+		specs = append(specs, spec)
+	}
+	return specs, nil
+}
+
+// CheckSinkTopics fails if the topic of a sink would lose a table's rows. It warns once of each lesser finding.
+func (l *Log) CheckSinkTopics(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)
 	defer cancel()
-	for _, w := range outputs.CheckTopics(ctx, l.client, l.plan.Graph) {
-		if !l.replacesFinalResults(ctx, w.Sink) && l.seen.add(w.String()) {
-			l.logger.Warn(w.String())
+	for _, f := range outputs.CheckTopics(ctx, l.client, l.plan.Graph) {
+		if f.Refuses {
+			return errors.New(f.String())
+		}
+		if l.seen.add(f.String()) {
+			l.logger.Warn(f.String())
 		}
 	}
-}
-
-// replacesFinalResults reports whether corrected windows are to replace a stream in a sink's topic, which turns on compaction.
-func (l *Log) replacesFinalResults(ctx context.Context, sink *dsl.Node) bool {
-	if !sink.TakesCorrections {
-		return false
-	}
-	last, err := outputs.Read(ctx, l.client.Cluster(), l.plan.Graph.Name)
-	return err == nil && slices.ContainsFunc(last.Sinks, func(s outputs.Sink) bool { return s.Topic == sink.Sink.Topic && !s.Table })
-}
-
-// defaultRetention is Kafka's log.retention.ms.
-const defaultRetention = 7 * 24 * time.Hour
-
-// sinkRetention returns retention.ms for the missing topics of sinks that need more than the brokers' default.
-func (l *Log) sinkRetention(ctx context.Context) (map[string]int64, error) {
-	wanted := map[string]int64{}
-	for _, n := range l.plan.Graph.Nodes {
-		if n.Kind != dsl.Sink || n.Sink.Topic == "" || n.Table != nil {
-			continue
-		}
-		if ms := outputs.RetentionMs(l.plan.Graph, n); ms > wanted[n.Sink.Topic] {
-			if _, err := l.client.DescribeTopic(ctx, n.Sink.Topic); errors.Is(err, client.ErrUnknownTopic) {
-				wanted[n.Sink.Topic] = ms
-			}
-		}
-	}
-	if len(wanted) == 0 {
-		return nil, nil
-	}
-	// The splits topic inherits the default, and shows it without any right on the cluster.
-	if err := l.client.EnsureTopics(ctx, SplitsSpec(l.plan)); err != nil {
-		return nil, err
-	}
-	configs, err := l.client.TopicConfigs(ctx, l.plan.SplitsTopic())
-	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
-		return nil, err
-	}
-	inherited, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
-	if err != nil {
-		inherited = defaultRetention.Milliseconds()
-	}
-	maps.DeleteFunc(wanted, func(_ string, ms int64) bool { return inherited < 0 || inherited >= ms })
-	return wanted, nil
+	l.checkArrivalsRetention(ctx)
+	return nil
 }
 
 // absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
@@ -248,7 +207,7 @@ func (l *Log) ReadRetention(ctx context.Context) (time.Duration, error) {
 		}
 		return retention, nil
 	}
-	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
+	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil && ms >= 0 { // Redpanda has -1 for no limit
 		retention = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
 	}
 	if retention < shortRetention && !l.readOnly {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -47,7 +47,7 @@ func (l *Log) ReplaceStream(ctx context.Context, topic string) error {
 			return err
 		}
 	}
-	for name, value := range connector.TableTopicConfigs() {
+	for name, value := range newtopic.TableConfigs() {
 		// A cluster can refuse the other settings, which only save space.
 		if err := l.setTopicConfig(ctx, topic, name, value); err != nil && name == "cleanup.policy" {
 			return fmt.Errorf("turn on compaction for topic %s: %w", topic, err)

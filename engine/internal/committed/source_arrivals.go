@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -47,21 +48,40 @@ func (l *Log) recordLife(ctx context.Context, source *dsl.Node) (life time.Durat
 		return source.Source.Intake.Keep, true, nil
 	}
 	configs, err := l.client.TopicConfigs(ctx, connectors.LogTopic(source.Source))
-	if err != nil && !errors.Is(err, client.ErrNotAuthorized) && !errors.Is(err, client.ErrUnknownTopic) {
+	if errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrUnknownTopic) {
+		return 0, false, nil
+	} else if err != nil || !client.Expires(configs) {
 		return 0, false, err
 	}
 	const century = 100 * 365 * 24 * time.Hour
 	for _, name := range []string{"retention.ms", segmentAgeConfig} {
 		ms, err := strconv.ParseInt(configs[name], 10, 64)
-		if err != nil {
-			ms = defaultRetention.Milliseconds() // Kafka's default for both
-		}
-		if ms < 0 || ms > century.Milliseconds() {
+		if err != nil || ms < 0 || ms > century.Milliseconds() {
 			return 0, false, nil
 		}
 		life += time.Duration(ms) * time.Millisecond
 	}
 	return life, true, nil
+}
+
+// checkArrivalsRetention lengthens the retention of an arrivals topic whose sources now keep their records for longer.
+// Without the right to do so, it logs the command.
+func (l *Log) checkArrivalsRetention(ctx context.Context) {
+	if !l.plan.HasArrivalsTopic() || l.readOnly {
+		return
+	}
+	spec, err := l.arrivalsSpec(ctx)
+	if err != nil {
+		return
+	}
+	configs, err := l.client.TopicConfigs(ctx, spec.Name)
+	wanted := spec.Configs["retention.ms"]
+	if err != nil || newtopic.MoreGenerous(configs["retention.ms"], wanted) == configs["retention.ms"] {
+		return
+	}
+	if err := l.setTopicConfig(ctx, spec.Name, "retention.ms", wanted); err != nil && l.seen.add(spec.Name) {
+		l.logger.Warn(fmt.Sprintf("the times of arrival expire before their records, which a rebuild then cannot repeat: run `millrace config set topic/%s retention.ms=%s`", spec.Name, wanted), "error", err)
+	}
 }
 
 func arrivalsKey(tp client.TopicPartition, topicID string) string { return tp.String() + " " + topicID }

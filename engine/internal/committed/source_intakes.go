@@ -2,24 +2,15 @@ package committed
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
 )
 
 // An intake is an internal topic in which a source stores the records that it receives. It is read like any source topic,
 // with offsets in the pipeline's group. Only its name is special: the name contains the source's stable name, and so
 // depends on the last epoch.
-
-// intakeSpec returns the settings of an intake's topic.
-func intakeSpec(topic string) client.TopicSpec {
-	spec := TrimmedSpec(topic, 1)
-	spec.Tuning["max.message.bytes"] = strconv.Itoa(connector.IntakeMaxBatchBytes)
-	return spec
-}
 
 // intakeNames returns the stable names of the sources that have an intake.
 func (c *Epoch) intakeNames() (names []string) {

@@ -2,6 +2,8 @@ package committed
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
@@ -19,8 +21,8 @@ type Origin struct {
 }
 
 // Begin makes the next epoch record the origin of a split that has no position. It returns the position at which to open
-// the split, or nil if the source will find the same position by itself.
-func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connectors.Source, split connectors.Split) (from []byte, err error) {
+// the split, or nil if the source will find the same position by itself. Without acceptGap, it fails for a table that has lost records.
+func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connectors.Source, split connectors.Split, acceptGap bool) (from []byte, err error) {
 	beginner, tells := source.(connector.Beginner)
 	tp, isTopic := last.topicSplits[SplitKey{n.Name, split.ID}]
 	if !tells || !isTopic {
@@ -29,6 +31,11 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 	first, moves, err := beginner.Begin(ctx, split)
 	if err != nil {
 		return nil, err
+	}
+	if _, began := last.origins[tp.String()]; first > 0 && !began && !acceptGap && l.plan.IsTableSource(n) && n.Config.Values["start"].Text == "earliest" {
+		if err := l.checkWholeTable(ctx, tp, first); err != nil {
+			return nil, err
+		}
 	}
 	origin := Origin{First: first}
 	if l.plan.HasSnapshot(n) {
@@ -48,6 +55,21 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		last.origins[tp.String()] = origin
 	}
 	return from, nil
+}
+
+// checkWholeTable fails if retention may have deleted rows of a table, whose partition begins at first. Compaction also
+// moves that offset, but keeps the last version of each row.
+func (l *Log) checkWholeTable(ctx context.Context, tp client.TopicPartition, first int64) error {
+	configs, err := l.client.TopicConfigs(ctx, tp.Topic)
+	if err != nil && !errors.Is(err, client.ErrNotAuthorized) || configs["cleanup.policy"] == "compact" {
+		return err
+	}
+	grant := ""
+	if err != nil {
+		grant = "if the topic is only compacted, grant describe_configs on it; otherwise "
+	}
+	return fmt.Errorf("the first %d records of %s have been deleted, so the table would lack the rows that have not changed since; %s"+
+		"have its producer write the whole table again, if it can, and run once with --accept-gap", first, tp, grant)
 }
 
 // Origin returns the origin of a partition. It counts as recorded if any partition of the same topic has a recorded

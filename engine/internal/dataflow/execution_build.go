@@ -17,7 +17,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -410,7 +409,6 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	}
 	t.setReader(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
-	t.droppedKeys = outputs.DroppedKeys(b.env.Plan.Graph, n)
 	t.asOf.began = b.began
 	t.distributed = b.link != nil
 	t.detachedFromSource = b.link.hasReleased(f)

@@ -211,9 +211,6 @@ func (r *trialReader) withoutTombstones(b *columnar.Batch) *columnar.Batch {
 // Records implements connector.ForwardingReader.
 func (r *trialReader) Records() *connector.ForwardedRecords { return &r.records }
 
-// SawKey implements connector.ForwardingReader.
-func (*trialReader) SawKey() bool { return false }
-
 // Committed implements connectors.Reader.
 func (*trialReader) Committed(context.Context, []byte) error { return nil }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -231,6 +232,9 @@ func (s *sinkInput) deliver(b *columnar.Batch) error {
 	}
 	if err := s.beforeWrite(); err != nil {
 		return err
+	}
+	if sink, ok := s.log.(connector.KeyKeepingSink); ok && plan.KeepsKeys(s.node) {
+		sink.KeepKeys(s.chain.forwarding.keys)
 	}
 	return s.log.Write(b, s.out, rowError)
 }

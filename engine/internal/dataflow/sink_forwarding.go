@@ -16,6 +16,7 @@ type forwarding struct {
 	sinks      []*forwardingInput
 	records    *connector.ForwardedRecords // the records of the read that is being pushed
 	tombstones []int32                     // the read's tombstones that have not failed
+	keys       *connector.RecordKeys       // of that read, for the sinks that do not forward; see internal/contract/connector/keys.go
 }
 
 // forwardingInput collects the rows of one read for a sink that forwards. The rows arrive port by port, and the tombstones
@@ -43,6 +44,9 @@ func (f *forwarding) input(s *sinkInput) consumer {
 // begin fetches the records of a reader's last read. It is called after columns.complete, which may have failed some of them.
 func (f *forwarding) begin(reader any, columns *recordColumns) {
 	f.records, f.tombstones = nil, f.tombstones[:0]
+	if r, ok := reader.(connector.KeyReader); ok {
+		f.keys = r.Keys()
+	}
 	if r, ok := reader.(connector.ForwardingReader); ok {
 		f.records = r.Records()
 	}
@@ -158,15 +162,4 @@ func (c *chain) giveTombstones(n *dsl.Node, b *columnar.Batch) error {
 		return nil
 	}
 	return emit(plan.MainPort, tombstonesBehind(n, plan.MainPort, b))
-}
-
-// warnOfDroppedKeys warns at the split's first record with a key.
-func (s *splitTask) warnOfDroppedKeys() {
-	if r, ok := s.reader.(connector.ForwardingReader); !ok || !r.SawKey() {
-		return
-	}
-	for _, w := range s.droppedKeys {
-		s.warn(s.node.Name, w.String())
-	}
-	s.droppedKeys = nil
 }

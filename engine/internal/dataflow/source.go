@@ -17,7 +17,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
-	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -54,8 +53,8 @@ type splitTask struct {
 	checks       *upstreamChecks           // nil if no upstream pipeline can have written its records
 	record       *recordColumns            // nil: all columns are the source's own
 	redriveQueue redriveQueue              // see failure_redrive.go
-	droppedKeys  []outputs.TopicWarning    // see warnOfDroppedKeys
-	chain        *chain
+
+	chain *chain
 
 	// Event time. The read goroutine owns these, except for the atomic fields of time and asOf, and time.streamsAt.
 	assigner  *timeAssigner // nil if the source declares no event time
@@ -349,7 +348,6 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if s.time.IsTable() {
 			s.chain.setTableTime(s.time.Watermark(), s.time.InSnapshot())
 		}
-		s.warnOfDroppedKeys()
 		s.chain.forwarding.begin(s.reader, s.record)
 		if err := s.chain.pushStamped(s.node, b, rd.Timestamps); err != nil {
 			return err

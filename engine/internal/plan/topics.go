@@ -108,6 +108,25 @@ func (p *Plan) ForwardedTo(topic string) (sources []string) {
 	return sources
 }
 
+// KeepsKeys reports whether a sink gives rows the keys of their records, as far as those reach it.
+func KeepsKeys(n *dsl.Node) bool {
+	return n.Kind == dsl.Sink && n.Verb == "topic" && n.Key == nil && n.Table == nil && n.Forwards == nil
+}
+
+// GivesKeys reports whether the rows of a topic source reach a sink with KeepsKeys through stateless operators.
+func GivesKeys(g *dsl.Graph, source *dsl.Node) bool {
+	reached := map[*dsl.Node]bool{source: source.Kind == dsl.Source && source.Verb == "topic"}
+	for _, n := range g.Nodes {
+		if slices.ContainsFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool { return reached[e.From] && e.Port != ErrorsPort }) {
+			if KeepsKeys(n) {
+				return true
+			}
+			reached[n] = !Keyed(n)
+		}
+	}
+	return false
+}
+
 // NeedsStreamTopic reports whether a source would count every version of a row if its topic held a table, and has not
 // asked for that. Records that are only forwarded count nowhere.
 func (p *Plan) NeedsStreamTopic(source *dsl.Node) bool {

@@ -330,7 +330,8 @@ func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][
 		for _, split := range listed[n] {
 			from, err := s.Log.StartOf(ctx, s.Last, n, split.ID)
 			if err == nil && from == nil {
-				from, err = s.Log.Begin(ctx, s.Last, n, s.Sources[n], split)
+				isWorker := s.CheckStream != nil // the planner has judged the gaps of a backfill
+				from, err = s.Log.Begin(ctx, s.Last, n, s.Sources[n], split, s.AcceptGap || !isWorker)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, split.ID, connector.SourceError{Source: n.Name, Err: err})

@@ -73,7 +73,7 @@ func (l *lateKeys) load(ctx context.Context, c *client.Client, topic *client.Top
 	at, keys := client.TopicPartition{Topic: topic.Name}, map[dataflow.LateKey]bool{}
 	from, to, err := logrange.Bounds(ctx, c, client.LastStable, at)
 	if err == nil {
-		reader := logrange.Reader{Client: c, End: logrange.MayPassEnd}
+		reader := logrange.Reader{Client: c, Options: client.FetcherOptions{Isolation: client.ReadCommitted}, End: logrange.MayPassEnd}
 		err = reader.ReadPartition(ctx, at, from[at], to[at], func(r *client.Records) error {
 			if len(r.Key) == len(dataflow.LateKey{}) {
 				keys[dataflow.LateKey(r.Key)] = true

@@ -36,8 +36,6 @@ type ForwardedRecords struct {
 type ForwardingReader interface {
 	// Records returns those of the last result, or nil if no sink forwards them.
 	Records() *ForwardedRecords
-	// SawKey reports whether any record so far has had a key.
-	SawKey() bool
 }
 
 // ForwardingSink is a connectors.LogSink that forwards.

@@ -17,7 +17,7 @@ const (
 	IntakeCursorKey   = "cursor"
 )
 
-// IntakeMaxBatchBytes is the max.message.bytes of a new intake topic. It is twice the largest request or
+// IntakeMaxBatchBytes is the largest batch that is written to an intake topic. It is twice the largest request or
 // message that a source takes, which leaves room for headers.
 const IntakeMaxBatchBytes = 16 << 20
 

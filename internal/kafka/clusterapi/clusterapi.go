@@ -27,6 +27,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// VersionFeature is the feature whose level decides what a cluster writes and serves. Only Millrace's brokers have it.
+const VersionFeature = "millrace.version"
+
 // tagOf returns the tag of a message, far above Kafka's, which count from 0. The second message
 // in a request has a tag of its own, or an older node would take it for the first.
 func tagOf[M Message]() uint32 {
@@ -73,7 +76,8 @@ type RetireRequest struct {
 
 // Message is the content of the tagged field.
 type Message interface {
-	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | ClaimRequest | Claim | TierRequest | Tiered | ImportRequest
+	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | ClaimRequest | Claim | TierRequest | Tiered | ImportRequest |
+		UncommittedRequest
 }
 
 // Put adds m to the tagged fields of a request or response.

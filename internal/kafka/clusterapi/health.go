@@ -33,6 +33,7 @@ const (
 	UnderReplicated ProblemKind = "under_replicated"
 	UnderMinISR     ProblemKind = "under_min_isr"
 	TierFault       ProblemKind = "tier_fault"
+	DiskFilling     ProblemKind = "disk_filling"
 	BackupOverdue   ProblemKind = "backup_overdue"
 	BackupFaulty    ProblemKind = "backup_fault"
 )
@@ -40,7 +41,7 @@ const (
 // Problems returns the texts of Diagnose.
 func (s *Status) Problems() []string { return textsOf(s.Diagnose()) }
 
-// Obstacles returns the Problems except those of the tier and of backups, which hold up no restart or move.
+// Obstacles returns the Problems except those of the tier, of filling disks and of backups, which hold up no restart or move.
 func (s *Status) Obstacles() []string { return textsOf(s.diagnoseReplication()) }
 
 func textsOf(problems []Problem) (texts []string) {
@@ -57,6 +58,9 @@ func (s *Status) Diagnose() []Problem {
 	for _, n := range s.Nodes {
 		for _, text := range n.Tier.texts() {
 			all = append(all, Problem{Kind: TierFault, Node: n.ID, Text: fmt.Sprintf("node %d: %s", n.ID, text)})
+		}
+		if n.Filling != nil {
+			all = append(all, Problem{Kind: DiskFilling, Node: n.ID, Text: fmt.Sprintf("node %d: %s", n.ID, n.Filling)})
 		}
 	}
 	return append(all, s.diagnoseBackup()...)

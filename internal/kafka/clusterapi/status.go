@@ -89,6 +89,8 @@ type Node struct {
 	// Faults are the reasons why a node that answers cannot do all its work.
 	Faults []string   `json:"faults,omitempty"`
 	Tier   TierFaults `json:"tier_faults,omitzero"`
+	// Filling is nil while the disk has ample room.
+	Filling *FillingDisk `json:"filling_disk,omitempty"`
 	// TierStore names its tier, if that has passed the last check.
 	TierStore string `json:"tier,omitempty"`
 }

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"fmt"
 	"slices"
 	"time"
 )
@@ -50,8 +49,6 @@ type TierFaults struct {
 	// Partitions lists the first few faults of partitions, and Unlisted counts the others.
 	Partitions []PartitionFault `json:"partitions,omitempty"`
 	Unlisted   int              `json:"unlisted,omitempty"`
-	// DiskFullInMs estimates the time until the node's disk is full; 0 if there is no cause to warn.
-	DiskFullInMs int64 `json:"disk_full_in_ms,omitempty"`
 }
 
 // PartitionFault is what is wrong with a partition of Topic. Text names both, and the remedy.
@@ -78,22 +75,5 @@ func (f *TierFaults) texts() (all []string) {
 	if f.Unlisted > 0 {
 		all = append(all, partitionsHave(f.Unlisted)+" a fault in the tier that is not listed here: see the node's log messages")
 	}
-	if f.DiskFullInMs > 0 {
-		all = append(all, fmt.Sprintf(`its disk will be full in about %s: repair the tier, grow the disk, or as a last resort give up a topic's history with "millrace topic trim"`,
-			roughly(time.Duration(f.DiskFullInMs)*time.Millisecond)))
-	}
 	return all
-}
-
-func roughly(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d >= 2*day:
-		return fmt.Sprintf("%d days", d/day)
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%d hours", d/time.Hour)
-	case d >= 2*time.Minute:
-		return fmt.Sprintf("%d minutes", d/time.Minute)
-	}
-	return "a minute"
 }

@@ -8,7 +8,7 @@ import (
 
 func TestTierFaultsAreNoObstacles(t *testing.T) {
 	s := Status{From: 1, Controller: 1, Nodes: []Node{
-		{ID: 1, State: Up, Voter: true, Tier: TierFaults{Store: "the store is down", DiskFullInMs: 200 * 60_000}},
+		{ID: 1, State: Up, Voter: true, Tier: TierFaults{Store: "the store is down"}, Filling: &FillingDisk{FullInMs: 200 * 60_000}},
 		{ID: 2, State: Up},
 		{ID: 3, State: Up},
 	}}

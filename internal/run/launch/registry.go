@@ -5,10 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"slices"
-	"sync/atomic"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
@@ -16,12 +12,9 @@ import (
 	"github.com/millrace/millrace/registry"
 )
 
-// VersionFeature is the feature whose level decides what a cluster writes and serves. Only Millrace's brokers have it.
-const VersionFeature = "millrace.version"
-
 // RegistryOf returns the built-in schema registry of a cluster, which is read straight from its topic.
 func RegistryOf(cluster client.Cluster, logger *slog.Logger) codec.Registry {
-	return registryOver(&builtInTransport{next: registry.New(cluster, logger).Transport(nil), cluster: cluster})
+	return registryOver(&builtInTransport{next: registry.New(cluster, logger).Transport(nil), client: client.New(cluster, client.Options{Logger: logger})})
 }
 
 // BuiltInRegistry returns a client of a registry in this process, with the ACLs of caller.
@@ -39,9 +32,8 @@ func registryOver(transport http.RoundTripper) codec.Registry {
 
 // builtInTransport explains why the brokers cannot serve as a registry.
 type builtInTransport struct {
-	next    http.RoundTripper
-	cluster client.Cluster
-	ours    atomic.Bool // the brokers are known to be Millrace's
+	next   http.RoundTripper
+	client *client.Client
 }
 
 func (t *builtInTransport) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -60,18 +52,9 @@ func (t *builtInTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 }
 
 func (t *builtInTransport) checkBrokers(ctx context.Context) error {
-	if t.ours.Load() {
-		return nil
-	}
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "unknown"
-	resp, err := req.RequestWith(ctx, t.cluster)
-	if err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == VersionFeature }) {
+	ours, err := t.client.IsMillrace(ctx)
+	if err == nil && !ours {
 		return &codec.SetupError{Problem: "the brokers are not Millrace's, so they have no built-in schema registry", Fix: "name theirs with --registry URL"}
 	}
-	t.ours.Store(true)
-	return nil
+	return err
 }

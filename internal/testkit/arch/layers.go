@@ -157,7 +157,7 @@ var Layers = []Placement{
 	{"connectors/internal/fit", 25},
 	{"connectors/codec/internal/rows", 25},
 	{"operators/internal/statekey", 25},
-	{"internal/kafka/forwardtopic", 25},
+	{"internal/kafka/newtopic", 25},
 	{"internal/reread", 25},
 	{"operators/internal/unpack", 20},
 	{"internal/contract/funcnames", 20},
@@ -238,6 +238,7 @@ var Layers = []Placement{
 	{"log/internal/buffers", 10},
 	{"operators/internal/regex", 10},
 	{"internal/contract/*", 10},
+	{"internal/kafka/clusterapi", 11},
 	{"internal/kafka/*", 10},
 	{"internal/net/*", 10},
 	{"internal/storage/*", 10},
@@ -283,7 +284,7 @@ var Importers = map[string][]string{
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
 		"internal/query/ask", "internal/query/held", "internal/query/infer",
-		"cli/...", "console/...", "registry/...", "connectors/...", "internal/kafka/logview", "internal/kafka/forwardtopic", "internal/run/launch", "internal/run/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/kafka/logview", "internal/kafka/newtopic", "internal/run/launch", "internal/run/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/query/outputs",
 		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/kafka/logrange", "internal/kafka/restoredtopic", "internal/testkit/sinktest", "internal/testkit/producertest",

@@ -1,4 +1,4 @@
-// Package bytesize reads sizes as a pipeline file writes them.
+// Package bytesize reads sizes as a pipeline file writes them, and prints sizes for people.
 package bytesize
 
 import (
@@ -32,4 +32,16 @@ func Parse(text string) (int64, error) {
 		return whole * unit, nil
 	}
 	return int64(n * float64(unit)), nil
+}
+
+// Format formats a size for people: 512 B, 1.2 GiB.
+func Format(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d B", n)
+	}
+	size, unit := float64(n)/1024, 0
+	for ; size >= 1024; unit++ {
+		size /= 1024
+	}
+	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
 }

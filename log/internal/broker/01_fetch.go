@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -20,8 +21,9 @@ import (
 // Fetch (key 1) returns whole record batches as stored, waiting for MinBytes of them.
 func init() {
 	register(spec{
-		key:    wire.KeyFetch,
-		levels: []levelRange{{level: 1, min: 4, max: 18}},
+		key:       wire.KeyFetch,
+		levels:    []levelRange{{level: 1, min: 4, max: 18}},
+		readsTags: true,
 		changes: []change{
 			{4, "isolation level, last stable offset, aborted transactions; a total maximum"},
 			{5, "log start offset"},
@@ -41,6 +43,7 @@ func init() {
 			"There are at most 1000 fetch sessions (KIP-227), with 100 000 partitions together. A session unused for two minutes can be evicted; otherwise a new client gets session id 0 and sends full requests.",
 			"One answer has at most 16 MiB of records (one batch larger than that is sent), and a long poll lasts a minute at most.",
 			"A consumer that names its rack is always pointed to an in-sync replica there; Kafka needs `replica.selector.class`. A follower serves only such consumers, and only while it is in sync. When it leaves the ISR the leader epoch rises, so that they return to the leader.",
+			"A topic with `isolation.level=read_committed` is served up to its last stable offset at either isolation level, and its aborted batches are empty. Tagged field 10000 lifts that.",
 			"Fetches in a follower's name are refused with CLUSTER_AUTHORIZATION_FAILED.",
 			"A node that is cut off from the controller and from an in-sync replica serves its committed records. At their end, half of its responses are NOT_LEADER_OR_FOLLOWER, so that consumers look for a new leader.",
 		},
@@ -81,7 +84,6 @@ type fetchState struct {
 	c         *call
 	req       *kmsg.FetchRequest
 	resp      *kmsg.FetchResponse
-	isolation replica.Isolation
 	parts     []fetchPart
 	bytes     int  // record bytes collected
 	available int  // unused bytes of the memory reserved for records
@@ -91,22 +93,22 @@ type fetchState struct {
 
 // fetchPart is one partition of a Fetch.
 type fetchPart struct {
-	req      *kmsg.FetchRequestTopicPartition
-	resp     *kmsg.FetchResponseTopicPartition
-	topic    *meta.Topic
-	source   *replica.View   // nil if there is nothing to read
-	follower bool            // source is not the leader
-	next     int64           // the next offset to read
-	unread   *storage.Stored // the records, if resp has only their head
-	loading  context.Context // if not nil, it ends when the tier has the next records ready
-	full     bool            // the next batch does not fit
+	req   *kmsg.FetchRequestTopicPartition
+	resp  *kmsg.FetchResponseTopicPartition
+	topic *meta.Topic
+	// isolation can be stricter than the request's. The broker then hides aborted records, since the client does not.
+	isolation replica.Isolation
+	source    *replica.View   // nil if there is nothing to read
+	follower  bool            // source is not the leader
+	next      int64           // the next offset to read
+	unread    *storage.Stored // the records, if resp has only their head
+	loading   context.Context // if not nil, it ends when the tier has the next records ready
+	full      bool            // the next batch does not fit
 }
 
 func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
-	f := &fetchState{c: c, req: req, resp: resp, isolation: replica.ReadUncommitted}
-	if req.IsolationLevel == 1 {
-		f.isolation = replica.ReadCommitted
-	}
+	f := &fetchState{c: c, req: req, resp: resp}
+	wantsAll, _ := tagged[clusterapi.UncommittedRequest](&req.UnknownTags)
 	follower := req.Version < 15 && req.ReplicaID >= 0 || req.Version >= 15 && req.ReplicaState.ID >= 0
 	resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -119,6 +121,9 @@ func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *f
 			part := fetchPart{req: &rt.Partitions[j], resp: &pt.Partitions[j], topic: t}
 			*part.resp = newFetchResponsePartition(part.req.Partition)
 			part.next = part.req.FetchOffset
+			if f.clientFilters() || unknown == nil && wantsAll == nil && t.ServesOnlyCommitted() {
+				part.isolation = replica.ReadCommitted
+			}
 			switch {
 			case follower:
 				f.fail(&part, kerr.ClusterAuthorizationFailed)
@@ -132,6 +137,9 @@ func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *f
 	}
 	return f
 }
+
+// clientFilters reports whether the client has asked for read_committed, and so skips aborted records itself.
+func (f *fetchState) clientFilters() bool { return f.req.IsolationLevel == 1 }
 
 func newFetchResponsePartition(index int32) kmsg.FetchResponseTopicPartition {
 	p := kmsg.NewFetchResponseTopicPartition()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
@@ -147,6 +148,9 @@ func topicConfigs(t *meta.Topic) []configEntry {
 		slices.SortFunc(defs, func(a, b meta.TopicConfig) int { return cmp.Compare(a.Key, b.Key) })
 	}
 	for _, def := range defs {
+		if _, set := t.Config(def.Key); def.Key == clusterapi.IsolationKey && !set {
+			continue // a tool that copies all configs to Kafka would fail on it
+		}
 		def.Default = t.BuiltIn(def)
 		var synonyms []synonym
 		if v, ok := t.Config(def.Key); ok {

@@ -143,9 +143,9 @@ func (b *Broker) shareSettings(id string) share.Settings {
 		return value
 	}
 	s, reset := b.opts.Groups.Config().Share.Limits(set), set(meta.ShareResetKey)
-	s.Earliest = reset == "earliest"
+	s.Earliest = reset == "" || reset == "earliest"
 	s.Lookback, _ = meta.Lookback(reset)
-	s.ReadCommitted = set(meta.ShareIsolationKey) == "read_committed"
+	s.ReadCommitted = set(meta.ShareIsolationKey) != "read_uncommitted"
 	s.Renew = set(meta.ShareRenewKey) != "false"
 	return s
 }

@@ -62,7 +62,7 @@ func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error
 	}()
 	for i := range f.parts {
 		w[i].wake = wake
-		w[i].start(&f.parts[i], f.isolation)
+		w[i].start(&f.parts[i])
 	}
 	for !f.enough() {
 		select {
@@ -84,7 +84,7 @@ func (f *fetchState) wait(ctx context.Context, d time.Duration, limit int) error
 		for i := range f.parts {
 			if w[i].fired.Load() {
 				f.read(&f.parts[i], limit)
-				w[i].start(&f.parts[i], f.isolation)
+				w[i].start(&f.parts[i])
 			}
 		}
 		l.Shrink(l.Size() - int64(f.available))
@@ -101,7 +101,7 @@ type partitionWatch struct {
 	wake   chan<- struct{}
 }
 
-func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
+func (w *partitionWatch) start(part *fetchPart) {
 	w.stop()
 	w.fired.Store(false)
 	switch {
@@ -109,7 +109,7 @@ func (w *partitionWatch) start(part *fetchPart, isolation replica.Isolation) {
 	case part.loading != nil:
 		w.cancel = context.AfterFunc(part.loading, w.Wake)
 	default:
-		w.watch.Start(part.source, part.next, isolation, w)
+		w.watch.Start(part.source, part.next, part.isolation, w)
 	}
 }
 
@@ -136,7 +136,10 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	first := f.bytes == 0
 	r, err := f.fetch(part, min(own, all), first)
 	if r.NeedsBytes > 0 {
-		r, err = f.c.fetchLarge(part.source, part.next, f.isolation, r)
+		r, err = f.c.fetchLarge(part.source, part.next, part.isolation, r)
+	}
+	if err == nil && len(r.Aborted) > 0 && !f.clientFilters() {
+		r, err = f.hideAborted(part, r)
 	}
 	if err != nil {
 		f.fail(part, err)
@@ -146,7 +149,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	resp.HighWatermark = r.HighWatermark
 	resp.LastStableOffset = r.LastStable
 	resp.LogStartOffset = r.LogStart
-	if f.isolation == replica.ReadCommitted {
+	if f.clientFilters() {
 		resp.AbortedTransactions = addAborted(resp.AbortedTransactions, r.Aborted)
 	}
 	if r.Unread != nil {
@@ -155,7 +158,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	}
 	part.loading = r.Loading
 	if len(r.Batches) == 0 {
-		switch end := visibleEnd(&r, f.isolation); {
+		switch end := visibleEnd(&r, part.isolation); {
 		case part.next >= end || r.Loading != nil:
 		case r.NeedsBytes > 0:
 			part.full = true
@@ -183,7 +186,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.FetchResult, error) {
 	out := f.c.buffers
 	if out == nil {
-		return part.source.FetchInto(callerBuffers{}, part.next, maxBytes, f.isolation, first)
+		return part.source.FetchInto(callerBuffers{}, part.next, maxBytes, part.isolation, first)
 	}
 	out.resp, out.limit = f.resp, maxBytes
 	if first {
@@ -193,7 +196,7 @@ func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.F
 	if f.c.ZeroCopy && len(part.resp.RecordBatches) == 0 {
 		out.streamFrom = max(minStreamBytes, int(f.req.MinBytes)-f.bytes)
 	}
-	return part.source.FetchInto(out, part.next, maxBytes, f.isolation, first)
+	return part.source.FetchInto(out, part.next, maxBytes, part.isolation, first)
 }
 
 // fetchLarge reads a first batch that exceeds the reservation, and cannot be streamed from a file.

@@ -54,6 +54,7 @@ func addStatus(ctx context.Context, c *call, req *kmsg.DescribeClusterRequest, r
 	visible := func(topic string) bool { return c.allowedSilently(acl.Describe, acl.Topic, topic) }
 	for i := range s.Nodes {
 		s.Nodes[i].Tier.Restrict(visible)
+		s.Nodes[i].Filling = s.Nodes[i].Filling.Restricted(visible)
 	}
 	if s.Backup != nil {
 		s.Backup.Restrict(visible)

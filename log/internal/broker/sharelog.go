@@ -44,18 +44,11 @@ func (l shareLog) EpochEnd(epoch int32) int64 {
 // and the aborted transactions, which share consumers do not filter themselves.
 func stretchOf(from int64, batches []byte, aborted []replica.AbortedTransaction) share.Stretch {
 	s := share.Stretch{Span: share.Span{From: from}}
-	aborting := map[int64]bool{} // by producer
+	aborts := newAbortTracker(aborted)
 	for len(batches) > 0 {
 		h, _ := record.ParseHeader(batches) // the log has checked it
 		batches, s.To = batches[h.Size():], h.LastOffset()+1
-		for ; len(aborted) > 0 && aborted[0].FirstOffset < s.To; aborted = aborted[1:] {
-			aborting[aborted[0].ProducerID] = true
-		}
-		switch {
-		case h.Control():
-			delete(aborting, h.ProducerID)
-		case h.Count == 0, h.Transactional() && aborting[h.ProducerID]:
-		default:
+		if !aborts.isAborted(&h) && !h.Control() && h.Count > 0 {
 			s.Batches = append(s.Batches, share.Span{From: h.BaseOffset, To: s.To})
 		}
 	}

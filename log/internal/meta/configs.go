@@ -136,7 +136,8 @@ var (
 )
 
 // topicConfigs lists Kafka's topic configs and defaults, sorted by key. Mirroring tools
-// set all of them, so all are accepted, except values that enable a missing feature.
+// set all of them, so all are accepted, except values that enable a missing feature. The default
+// of retention.ms differs, and Kafka has no isolation.level.
 var topicConfigs = []TopicConfig{
 	{Key: "cleanup.policy", Type: ConfigList, Default: "delete", OneOf: []string{"delete", "compact"},
 		Effect: "with delete, old segments are deleted by retention.ms and retention.bytes; with compact, only the latest record of each key is kept; both may be given"},
@@ -152,6 +153,8 @@ var topicConfigs = []TopicConfig{
 	{Key: "flush.ms", Type: ConfigLong, Default: "9223372036854775807", Max: maxLong},
 	{Key: "follower.replication.throttled.replicas", Type: ConfigList, Form: throttled},
 	{Key: "index.interval.bytes", Type: ConfigInt, Default: "4096", Max: maxInt},
+	{Key: clusterapi.IsolationKey, Type: ConfigString, Default: "read_uncommitted", OneOf: []string{"read_uncommitted", clusterapi.ReadCommitted},
+		Effect: "with read_committed, no consumer gets the records of open or aborted transactions; pipelines set it on the topics that they create"},
 	{Key: "leader.replication.throttled.replicas", Type: ConfigList, Form: throttled},
 	{Key: "local.retention.bytes", Type: ConfigLong, Default: "-2", Min: -2, Max: maxLong,
 		Effect: "how much of a tiered partition stays on the disks once it is uploaded; -1 is no limit, -2 means retention.bytes"},
@@ -184,7 +187,7 @@ var topicConfigs = []TopicConfig{
 		Effect: "whether records are uploaded to the nodes' --tier, and read from there once they have left the disks"},
 	{Key: "retention.bytes", Type: ConfigLong, Default: "-1", Min: minLong, Max: maxLong,
 		Effect: "how large a partition grows before its oldest segments are deleted; 0 keeps nothing, below 0 is no limit"},
-	{Key: "retention.ms", Type: ConfigLong, Default: "604800000", Min: -1, Max: maxLong,
+	{Key: "retention.ms", Type: ConfigLong, Default: "-1", Min: -1, Max: maxLong,
 		Effect: "how old a segment's newest record gets before the segment is deleted; -1 is no limit"},
 	{Key: "segment.bytes", Type: ConfigInt, Default: "1073741824", Min: 1 << 10, Max: maxInt,
 		Effect: "the size at which a segment is rolled; for a tiered topic 128 MiB by default, and also the size of its objects, up to 128 MiB"},
@@ -334,6 +337,12 @@ func (t *Topic) minInSyncOf(replicas int) int {
 // Cleans reports whether cleanup.policy includes policy: delete or compact.
 func (t *Topic) Cleans(policy string) bool {
 	return slices.Contains(splitList(t.value("cleanup.policy")), policy)
+}
+
+// ServesOnlyCommitted reports whether every consumer reads the topic as with read_committed.
+func (t *Topic) ServesOnlyCommitted() bool {
+	v, _ := t.Config(clusterapi.IsolationKey)
+	return v == clusterapi.ReadCommitted
 }
 
 // LogAppendTime reports whether the broker stamps records with the append time.

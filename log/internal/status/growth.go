@@ -9,7 +9,7 @@ const (
 	// Growth measures over one to two growthWindows, which evens out the deletion of segments.
 	growthWindow = 10 * time.Minute
 	// shortestWindow is the least that it extrapolates, and horizon the furthest.
-	shortestWindow = 10 * time.Second
+	shortestWindow = time.Minute
 	horizon        = 365 * 24 * time.Hour
 )
 
@@ -24,13 +24,13 @@ type usage struct {
 	bytes int64
 }
 
-// Observe notes the disk's usage. With restart, earlier observations no longer count.
-func (g *Growth) Observe(now time.Time, usedBytes int64, restart bool) {
+// Observe notes the size of the node's records.
+func (g *Growth) Observe(now time.Time, usedBytes int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	u := usage{now, usedBytes}
 	switch {
-	case restart || g.older.bytes == 0 || usedBytes < g.older.bytes:
+	case g.older.bytes == 0 || usedBytes < g.older.bytes:
 		g.older, g.newer = u, u
 	case now.Sub(g.newer.at) >= growthWindow:
 		g.older, g.newer = g.newer, u

@@ -35,6 +35,8 @@ type Report struct {
 	// Faults are the reasons why it cannot do all its work.
 	Faults []string
 	Tier   clusterapi.TierFaults
+	// Filling is nil while its disk has ample room.
+	Filling *clusterapi.FillingDisk
 	// TierStore names its tier, if that has passed the last check.
 	TierStore string
 	// Backup is complete only on the controller.
@@ -218,7 +220,7 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 		n.DiskUsedBytes = r.DiskUsedBytes
 		n.DiskTotalBytes = r.DiskTotalBytes
 		n.BacklogBytes = r.BacklogBytes
-		n.Faults = r.Faults
+		n.Faults, n.Filling = r.Faults, r.Filling
 		n.Tier, n.TierStore = r.Tier, r.TierStore
 		n.DamagedReplicas = r.DamagedReplicas
 		if r.DamagedSinceMs != 0 {
