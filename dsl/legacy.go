@@ -34,6 +34,7 @@ type Legacy struct {
 	separate bool                           // see Graph.WithChangefeeds
 	late     *map[string]operator.LateCalls // see Graph.WithLateCalls; a pointer keeps Legacy comparable
 	narrow   *[]string                      // see Graph.WithNarrowJoins
+	windows  *map[string]string             // see Graph.WithWindowOrder
 
 	integers    *[]string // see Graph.WithIntegerQueries
 	allIntegers bool      // that rule holds for every query
@@ -42,11 +43,12 @@ type Legacy struct {
 // WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
 // the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
-	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late, narrow: g.rules.narrow, integers: g.rules.integers}) {
+	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late, narrow: g.rules.narrow, integers: g.rules.integers, windows: g.rules.windows}) {
 		return nil
 	}
 	rules.separate, rules.late = g.rules.separate, g.rules.late
 	rules.narrow, rules.integers = g.rules.narrow, g.rules.integers
+	rules.windows = g.rules.windows
 	old, err := g.reparse(rules)
 	sameState := func(a, b *Node) bool {
 		return a.Op == nil || b.Op == nil ||

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -19,12 +20,13 @@ import (
 // that plan or rewind make this choice themselves. It requires only Graph and Cluster.
 //
 // If an earlier release began to read the sources separately, the result has no changefeeds, since merging the sources'
-// positions would change what the joins mean. Queries keep the integer types with which they began. Columns allow null
+// positions would change what the joins mean. Queries keep the integer types with which they began, and their windows keep their order. Columns allow null
 // if they were added to an aggregate after some of its input was gone, or if o.State adds them now. Joins within
 // queries store only the columns that are read, unless their state already has whole rows.
 func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
 	o.Graph = graphForChangefeeds(ctx, o)
 	o.Graph = graphForIntegers(ctx, o)
+	o.Graph = graphForWindows(ctx, o)
 	o.Graph = graphForCalls(ctx, o)
 	return graphForJoins(ctx, o)
 }
@@ -47,6 +49,23 @@ func graphForChangefeeds(ctx context.Context, o Options) *dsl.Graph {
 		if g, err := o.Graph.WithChangefeeds(false); err == nil {
 			return g
 		}
+	}
+	return o.Graph
+}
+
+// graphForWindows returns o.Graph, or the same pipeline in which the windows of queries have the order of their state.
+func graphForWindows(ctx context.Context, o Options) *dsl.Graph {
+	if o.Cluster == nil || !o.Graph.ChainsWindows() {
+		return o.Graph
+	}
+	o.Logger = slog.New(slog.DiscardHandler)
+	o.setDefaults()
+	last, err := readEpochIfReachable(ctx, o)
+	if err != nil { // the pipeline has never run; otherwise a take-over reports the error, or the wrong choice of graph
+		return o.Graph
+	}
+	if g, err := o.Graph.WithWindowOrder(last.StoredParts()); err == nil {
+		return g
 	}
 	return o.Graph
 }

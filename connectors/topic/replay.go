@@ -3,9 +3,9 @@ package topic
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -28,22 +28,13 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 	if err != nil || r.from >= r.until {
 		return e, err
 	}
-	cursor := s.fetcher.Open(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, r.from)
-	defer cursor.Close()
-	for cursor.Position() < r.until {
-		got, err := cursor.Next(ctx)
-		if err != nil {
-			return e, fmt.Errorf("look at the first record of %s: %w", split.ID, wrapError(err))
-		}
-		var records client.Records
-		records.Reset(got)
-		if records.Next() {
-			e.Rows, e.From = r.until-r.from, time.UnixMilli(records.Timestamp).UTC()
-			return e, nil
-		}
-		if err := records.Err(); err != nil {
-			return e, err
-		}
+	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+	times, err := logrange.FirstTimes(ctx, s.client, logrange.Offsets{tp: r.from}, logrange.Offsets{tp: r.until})
+	if err != nil {
+		return e, fmt.Errorf("look at the first record of %s: %w", split.ID, wrapError(err))
+	}
+	if first, found := times[tp]; found {
+		e.Rows, e.From = r.until-r.from, first
 	}
 	return e, nil
 }

@@ -44,17 +44,24 @@ func (e *emitter) value(r *rows, x *expr) translate.Value { return must(e.env(r)
 
 // add adds a part that reads r and any others. The result has r's columns, and the caller can modify it.
 func (e *emitter) add(h *header, r *rows, role, verb string, config Value, others ...*rows) *rows {
+	return e.addPart(h, r, role, Part{Verb: verb, Config: config, ID: partID(h.scope+role, config)}, others...)
+}
+
+func partID(role string, settings Value) string { return digest(role + codeOf(settings)) }
+
+// addPart is add for a part that has only its settings.
+func (e *emitter) addPart(h *header, r *rows, role string, p Part, others ...*rows) *rows {
 	e.parts++
 	if e.parts >= maxParts {
 		tooManyParts(h.at)
 	}
-	from := append([]string{r.Name}, each(others, func(r *rows) string { return r.Name })...)
+	p.From = append([]string{r.Name}, each(others, func(r *rows) string { return r.Name })...)
 	out := r.clone()
 	role = h.scope + role
 	e.named[role]++
-	p := Part{Span: h.at, Name: e.partName(e.options.Name, role), From: from, Verb: verb, Config: config}
+	p.Span, p.Name = h.at, partName(e.options.Name, role, e.named[role])
 	if e.options.Was != "" {
-		p.Was = e.partName(e.options.Was, role)
+		p.Was = partName(e.options.Was, role, e.named[role])
 	}
 	out.Output = must(e.host.Add(p))
 	out.grows = !out.isStream() && (r.isEndless() || slices.ContainsFunc(others, (*rows).isEndless))
@@ -64,15 +71,15 @@ func (e *emitter) add(h *header, r *rows, role, verb string, config Value, other
 	return out
 }
 
-// partName returns the name of the latest part of a role in a query.
-func (e *emitter) partName(query, role string) string {
+// partName returns the name of the nth part of a role in a query, counted from 1.
+func partName(query, role string, n int) string {
 	name := query + separator + role
 	// All parts of a role are shortened alike, whatever their number.
 	if room := maxNameLength - len(separator+strconv.Itoa(maxParts)); len(name) > room {
 		hash := digest(name)
 		name = name[:room-len(hash)] + hash
 	}
-	if n := e.named[role]; n > 1 {
+	if n > 1 {
 		return name + separator + strconv.Itoa(n)
 	}
 	return name

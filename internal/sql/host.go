@@ -46,6 +46,10 @@ type Part struct {
 	From        []string // its inputs, which are merged; or those of a join, left and right
 	Verb        string
 	Config      Value
+	// ID is a hash of the part's role and settings. It stays the same when an edit gives the part another number.
+	ID string
+	// Window is set for the part of an OVER clause. Its ID leaves out the functions, and no other window affects it.
+	Window bool
 }
 
 // A Value is what YAML would hold: a translate.Text, a List or a Mapping.
@@ -76,6 +80,8 @@ type Options struct {
 	// KeepsUndeclared is set if a source of the pipeline declares "*": json.
 	KeepsUndeclared bool
 	Legacy          Legacy
+	// Windows has, by name, the Part.ID of the windows that have state. They keep their order.
+	Windows map[string]string
 
 	// Prompt is set for a query outside a pipeline file. No row is late, and the caller applies the Result's order and limit.
 	Prompt bool

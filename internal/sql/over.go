@@ -1,7 +1,9 @@
 package sql
 
 import (
+	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,21 +84,44 @@ func (o *over) emitEach(e *emitter, r *rows, role, verb string, plan func(*expr)
 		calls[id] = append(calls[id], definition{d.id, x})
 	}
 	r = e.set(&o.header, r, keys)
-	for _, id := range slices.Sorted(maps.Keys(configs)) {
+	order := slices.Sorted(maps.Keys(configs))
+	slices.SortStableFunc(order, func(a, b string) int {
+		return cmp.Compare(e.formerPlace(o.scope+role, configs[a]), e.formerPlace(o.scope+role, configs[b]))
+	})
+	for _, id := range order {
 		added := newColumns(r)
 		for _, d := range calls[id] {
 			r.columns[d.id] = added.holdAs(d.value.Text+"_"+digest(id), must(e.env(r).Aggregate(d.value)))
 		}
 		h := o.header
 		h.at = calls[id][0].value.Span
-		r = e.add(&h, r, role, verb, append(configs[id], Entry{"compute", added.flush()}))
+		config := append(slices.Clip(configs[id]), Entry{"compute", added.flush()})
+		r = e.addPart(&h, r, role, Part{Verb: verb, Config: config, ID: partID(h.scope+role, configs[id]), Window: true})
 	}
 	return r
+}
+
+// formerPlace returns the number of a window among the parts of its role that have state, or else MaxInt. Each window
+// stores the results of those before it, so a new window must come last.
+func (e *emitter) formerPlace(role string, settings Mapping) int {
+	id := partID(role, settings)
+	for _, query := range []string{e.options.Name, e.options.Was} {
+		for n := 1; e.options.Windows[partName(query, role, n)] != ""; n++ {
+			if e.options.Windows[partName(query, role, n)] == id {
+				return n
+			}
+		}
+	}
+	return math.MaxInt
 }
 
 // codeOf returns a setting as text.
 func codeOf(v Value) string {
 	switch v := v.(type) {
+	case nil:
+		return ""
+	case string:
+		return strconv.Quote(v)
 	case List:
 		return "[" + strings.Join(each(v, codeOf), ",") + "]"
 	case Mapping:

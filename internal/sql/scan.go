@@ -85,7 +85,7 @@ func (o *oneRow) require(columns) {}
 
 func (o *oneRow) emit(e *emitter) *rows {
 	if e.oneRow == nil {
-		e.oneRow = &rows{Output: must(e.host.OneRow(e.partName(e.options.Name, "row"))), columns: map[int]column{}}
+		e.oneRow = &rows{Output: must(e.host.OneRow(partName(e.options.Name, "row", 1))), columns: map[int]column{}}
 	}
 	return e.oneRow
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -64,8 +65,11 @@ func matchAnswers(resp *kmsg.FetchResponse, parts []fetching) (received int) {
 	return received
 }
 
-// behind reports whether the partition may have committed records beyond the response.
-func (p fetching) behind() bool { return p.got == nil || p.got.Next < p.got.LastStable }
+// behind reports whether the partition may have committed records beyond the response. A range always counts as behind:
+// it is no steady input, even if it ends where the partition does.
+func (p fetching) behind() bool {
+	return p.got == nil || p.got.Next < p.got.LastStable || p.c.until != math.MaxInt64
+}
 
 // handOver queues the results of a response. holds is set if the next fetch is held.
 func (l *fetchLoop) handOver(parts []fetching, received int, holds bool) {

@@ -17,8 +17,9 @@ import (
 // removed. So every epoch records the names, and `was` takes effect only in the first epoch of the pipeline file that
 // declares it.
 type stableName struct {
-	As  string `json:"as"`
-	Was string `json:"was,omitempty"` // `was` in the pipeline file
+	As   string `json:"as"`
+	Was  string `json:"was,omitempty"`  // `was` in the pipeline file
+	Part string `json:"part,omitempty"` // see partIdentity
 }
 
 // StableNames holds the names of stateful nodes, by dsl.Kind string and then by node name.
@@ -63,14 +64,20 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 		if o := owners[as]; o != nil {
 			return fmt.Errorf("%s: %s has `was: %s`, but %s already inherits from that component; remove `was` from one of them", n.Pos, n.Name, cmp.Or(n.Was, as), o.Name)
 		}
-		now[n.Name], owners[as] = stableName{as, n.Was}, n
+		now[n.Name], owners[as] = stableName{as, n.Was, partIdentity(n)}, n
 		return nil
 	}
 	var others []*dsl.Node // unknown to the last epoch under any name
+	parts := matchParts(nodes, last)
 	for _, n := range nodes {
 		from, known := last[n.Name]
 		if !known || n.Was != "" && n.Was != from.Was {
 			from, known = last[n.Was]
+		}
+		if i := slices.IndexFunc(parts, func(m partMatch) bool { return m.node == n }); i >= 0 {
+			from, known = parts[i].name, true
+		} else if slices.ContainsFunc(parts, func(m partMatch) bool { return m.name.As == from.As }) {
+			known = false // the part that had its number has another one now
 		}
 		if !known || slices.Contains(dropped, from.As) {
 			others = append(others, n)
@@ -83,7 +90,7 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 	for _, n := range others {
 		first := cmp.Or(n.Was, n.Name)
 		as := first
-		for i := 2; (n.Was == "" || as != first) && owners[as] != nil || slices.Contains(dropped, as); i++ {
+		for i := 2; (n.Was == "" || as != first || n.PartOf != "") && owners[as] != nil || isOfOtherPart(n, as, last) || slices.Contains(dropped, as); i++ {
 			as = fmt.Sprintf("%s~%d", first, i) // a renamed node or dropped state has the name
 		}
 		if err := take(n, as); err != nil {

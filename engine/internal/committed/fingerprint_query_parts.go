@@ -3,6 +3,9 @@ package committed
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/dsl"
 )
@@ -29,4 +32,69 @@ func hashInputs(n *dsl.Node, known map[*dsl.Node]string) string {
 		}
 	})
 	return known[n]
+}
+
+// partIdentity returns what tells a keyed part from the other parts of its query, or "" for any other node. A part's name
+// has only its number, which changes when an edit adds or removes a part of the same kind.
+func partIdentity(n *dsl.Node) string {
+	id, isWindow := n.PartID()
+	if id == "" || isWindow || n.Kind != dsl.Operator {
+		return id
+	}
+	return id + PartHash(n)
+}
+
+// partMatch is a part of a query, and the name under which its state is stored.
+type partMatch struct {
+	node *dsl.Node
+	name stableName
+}
+
+// matchParts finds the parts that the last epoch has under any name. It leaves out those of which a query has, or had, two.
+func matchParts(nodes []*dsl.Node, last map[string]stableName) (found []partMatch) {
+	type key struct{ query, identity string }
+	now := map[key][]*dsl.Node{}
+	for _, n := range nodes {
+		isRenamed := n.Was != "" && n.Was != last[n.Name].Was
+		if id := partIdentity(n); id != "" && !isRenamed {
+			now[key{n.PartOf, id}] = append(now[key{n.PartOf, id}], n)
+		}
+	}
+	for k, alike := range now {
+		var had []stableName
+		for name, stored := range last {
+			if stored.Part == k.identity && strings.HasPrefix(name, k.query+"__") {
+				had = append(had, stored)
+			}
+		}
+		if len(alike) == 1 && len(had) == 1 {
+			found = append(found, partMatch{alike[0], had[0]})
+		}
+	}
+	return found
+}
+
+// isOfOtherPart reports whether a stable name that a new part would get holds the state of a removed part.
+func isOfOtherPart(n *dsl.Node, as string, last map[string]stableName) bool {
+	return n.PartOf != "" && slices.ContainsFunc(slices.Collect(maps.Values(last)), func(had stableName) bool { return had.As == as && had.Part != "" })
+}
+
+// StoredParts returns the identity of each part of a query in the last epoch, by the name that it had there.
+func (c *Epoch) StoredParts() map[string]string {
+	parts := map[string]string{}
+	for name, stored := range c.loaded.Names[dsl.Operator.String()] {
+		parts[name] = stored.Part
+	}
+	return parts
+}
+
+// IsSamePart reports whether a part has found its state by its identity, and not only by its number.
+func (c *Epoch) IsSamePart(n *dsl.Node) bool {
+	var parts []*dsl.Node
+	for _, f := range c.plan.Stages {
+		if f.Head.PartOf == n.PartOf {
+			parts = append(parts, f.Head)
+		}
+	}
+	return slices.ContainsFunc(matchParts(parts, c.loaded.Names[dsl.Operator.String()]), func(m partMatch) bool { return m.node == n })
 }

@@ -82,7 +82,7 @@ func (s *Switch) Finish(w Writer) error {
 	c.Dropped = slices.Concat(c.Dropped, slices.Sorted(maps.Keys(s.Names)))
 	operators := maps.Clone(c.Names[dsl.Operator.String()]) // a backfill shares the map of names
 	for node, name := range operators {
-		operators[node] = stableName{s.rename(name.As), name.Was}
+		operators[node] = stableName{s.rename(name.As), name.Was, name.Part}
 	}
 	c.Names = merged(c.Names, StableNames{dsl.Operator.String(): operators})
 	c.emitted = renamed(s, c.emitted)

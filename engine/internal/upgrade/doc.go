@@ -10,8 +10,10 @@
 //	is stale: its state fits, but   kept           rebuilt                     kept, with a warning
 //	  mixes versions, lacks rows,
 //	  or follows a rebuilt one
-//	is new, and reads a stream      starts empty,  built                       built from what is left, with a loss
-//	                                with a loss
+//	is new, and reads a stream      built; with a  built                       built from what is left, with a loss
+//	                                gap, refused
+//	is new, and feeds existing      starts empty,  built                       built from what is left, with a loss
+//	  state                         with a loss
 //	is new, and reads a table       refused        built                       built from what is left, with a loss
 //	is an aggregate whose columns   converted      rebuilt                     converted
 //	  were removed, reordered or

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -246,6 +247,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 		return err
 	}
 	unknownOrigin := false
+	from, to := logrange.Offsets{}, logrange.Offsets{}
 	for i := range r.partitions {
 		p := &r.partitions[i]
 		p.logStart = starts[p.tp]
@@ -254,12 +256,19 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 			return err
 		}
 		unknownOrigin = unknownOrigin || !known
-		e, err := source.(connectors.Replayer).Extent(ctx, p.split, committed.PositionOf(p.end))
-		if err != nil {
-			return err
+		from[p.tp], to[p.tp] = p.first(), p.end
+	}
+	oldest, err := logrange.FirstTimes(ctx, all.client, from, to)
+	if _, trimmed := errors.AsType[*client.OffsetOutOfRangeError](err); trimmed {
+		return fmt.Errorf("%w: %w", connectors.ErrOutOfRange, err)
+	} else if err != nil {
+		return fmt.Errorf("look at its first records: %w", err)
+	}
+	for i := range r.partitions {
+		p := &r.partitions[i]
+		if p.oldest = oldest[p.tp]; !p.oldest.IsZero() {
+			r.add(connectors.Extent{Rows: p.end - p.first(), From: p.oldest})
 		}
-		e.Rows, p.oldest = min(e.Rows, p.end-p.first()), e.From
-		r.add(e)
 		r.Deleted += max(0, p.first()-p.origin)
 		if p.holes, err = all.findHoles(ctx, n, p); err != nil {
 			return err

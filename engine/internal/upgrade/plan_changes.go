@@ -27,7 +27,7 @@ const (
 	unusable         // no rebuild helps: it was removed, or would get rows a second time
 )
 
-// An operator that is added to a stream sees only later rows. That is often intended, so the run does not warn.
+// An operator that is added in front of existing state is an edit of that state's input, and so sees only later rows.
 // But the epoch records a verdict and a loss, so that a rebuild can add the earlier rows at any time.
 const addedLate = "it was added after input was read, and lacks those rows"
 
@@ -74,7 +74,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		s.set(unfit, "it is new, and lacks the table rows that earlier runs have read")
 	case misfit != "":
 		s.set(unfit, misfit)
-	case p.past.isNew(n) && p.past.hadInput(n) && slices.Contains(p.policy.Rebuild, n.Name):
+	case p.past.needsEarlierRows(n), p.past.isNew(n) && p.past.hadInput(n) && slices.Contains(p.policy.Rebuild, n.Name):
 		s.set(unfit, "it is new")
 	case columns != nil:
 		s.set(unfit, columns.reason())

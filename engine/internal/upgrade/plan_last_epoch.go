@@ -107,6 +107,20 @@ func (p past) isAddedLate(n *dsl.Node) bool {
 	return p.isNew(n) && !n.Op.Regroups && !plan.EmitsChanges(n) && p.hadInput(n) && !p.lacksTables(n)
 }
 
+// needsEarlierRows reports whether an operator is new, and its results would lack the rows of earlier runs.
+func (p past) needsEarlierRows(n *dsl.Node) bool {
+	return p.isAddedLate(n) && keepsStreams(n) && !slices.ContainsFunc(p.plan.KeyedFrom(n), p.existed)
+}
+
+// wouldRepeatRows reports whether a new operator holds rows back that a sink has got already. A rebuild would fill the
+// operator with the latest of them, and the sink would get those again.
+func (p past) wouldRepeatRows(n *dsl.Node) bool {
+	sinks, downstream := p.recorded.Epoch.Names.Owners(dsl.Sink), plan.DownstreamOf(p.plan.Graph, n)
+	return n.Op.Holds != nil && slices.ContainsFunc(p.plan.Graph.Nodes, func(sink *dsl.Node) bool {
+		return sink.Kind == dsl.Sink && sink.Table == nil && sink.Schema != dsl.ErrorSchema && downstream[sink] && sinks[p.last.StableName(sink)] != ""
+	})
+}
+
 // hasVerdict reports whether an operator is recorded as stale, or will be because it was added after input was read.
 func (p past) hasVerdict(n *dsl.Node) bool {
 	_, recorded := p.last.Verdict(n)

@@ -76,7 +76,7 @@ func (p past) whyPartUnfit(n *dsl.Node) string {
 		return ""
 	case p.isAddedLate(n) && p.hadState(n.PartOf):
 		return "it is a new part of " + n.PartOf + ", and lacks the rows that earlier runs have read"
-	case p.existed(n) && p.isRenumbered(n):
+	case p.existed(n) && !p.last.IsSamePart(n) && p.isRenumbered(n):
 		return "the number or order of such parts in " + n.PartOf + " has changed, so its state may be that of another"
 	}
 	return ""

@@ -78,7 +78,7 @@ func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) e
 		return err
 	}
 	s.incomplete = s.change == unfit && len(u.lost)+len(u.lacking) > 0
-	s.implied = !requested && r.followsColumns(s, u)
+	s.implied = !requested && (r.followsColumns(s, u) || r.buildsUnasked(n, u))
 	requested = requested || s.implied
 	if requested && s.change == unfit {
 		s.lacked = u.lackedColumns(n)
@@ -107,6 +107,12 @@ func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) e
 		r.refuse(s, u)
 	}
 	return nil
+}
+
+// buildsUnasked reports whether a new operator is built from the input without a flag, because that costs nothing but time.
+func (r *rebuildPlanner) buildsUnasked(n *dsl.Node, u *rebuildUnit) bool {
+	past := r.p.past
+	return past.needsEarlierRows(n) && !r.p.policy.drops(n.Name) && len(u.lost)+len(u.lacking) == 0 && !slices.ContainsFunc(u.members, past.existed) && !past.wouldRepeatRows(n)
 }
 
 // obstacle returns why an operator is not rebuilt whatever the flags, or "". State that fits is never replaced by state
@@ -231,6 +237,13 @@ func (r *rebuildPlanner) refuse(s *OperatorState, u *rebuildUnit) {
 	}
 	if r.p.changesKind(s.node) {
 		s.Remedy = r.p.kindRemedies(s.node, flags, reads)
+		return
+	}
+	if r.p.past.needsEarlierRows(s.node) {
+		if r.p.past.wouldRepeatRows(s.node) {
+			reads += ", which can give its sinks the latest rows a second time"
+		}
+		s.Remedy = fmt.Sprintf("run with %s to read %s; or with --drop-state %s to begin empty", flags, reads, s.Operator)
 		return
 	}
 	s.Remedy = fmt.Sprintf("run with %s to read %s; with --drop-state %s to discard its state; or %s", flags, reads, s.Operator, r.keepStateRemedy(s.node))

@@ -41,6 +41,8 @@ type Link struct {
 	Outputs []committed.ChainRewind
 	// Margin, if not 0, makes a plan ignore the rewind points that can be replaced within so many epochs of the newest.
 	Margin uint64
+
+	alone bool // the pipeline needs a point only for the sake of queries; see rewind_sinks_points.go
 }
 
 // chainRewind is the part of a rewind's plan that concerns its chain.
@@ -92,7 +94,7 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 	}
 	r.asked, r.to = r.to, columnar.MinTime
 	for _, part := range c.point {
-		r.to = max(r.to, part.AtMs*1000)
+		r.to = max(r.to, min(part.AtMs*1000, r.asked))
 	}
 	return nil
 }
@@ -137,7 +139,7 @@ func (r *rewind) isTooLate(part *committed.RewindPoint) bool {
 			}
 		}
 	}
-	return part.AtMs*1000 > r.chain.latest
+	return part.AtMs*1000 > r.chain.latest && !(r.link.alone && r.dependsOnlyOnOffsets())
 }
 
 func (r *rewind) isOfPresentTopic(part *committed.RewindPoint, input string) bool {
@@ -164,7 +166,7 @@ func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 			return true
 		}
 	}
-	return !slices.Equal(waiting, slices.Sorted(maps.Keys(part.Operators)))
+	return r.link.alone && !r.marksExactly(part) || !slices.Equal(waiting, slices.Sorted(maps.Keys(part.Operators)))
 }
 
 // cannotDivide reports whether the records that a sink's topic got before a point cannot be told from its later
@@ -408,7 +410,9 @@ func (r *rewind) recordChain() {
 		epoch = r.chain.point[0].Epoch
 	}
 	r.last.ReturnTo(epoch)
-	r.last.EndChainRewind(r.chain.skipped, r.outputs)
+	if !r.link.alone {
+		r.last.EndChainRewind(r.chain.skipped, r.outputs)
+	}
 }
 
 // repeats reports whether the rewind makes a sink write rows that it has already written.

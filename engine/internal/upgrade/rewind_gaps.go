@@ -99,7 +99,15 @@ func (r *rewind) requireAcceptGap(g gap, effect string) *rewindGap {
 
 // allowed reports whether nothing refuses the rewind.
 func (r *rewind) allowed() bool {
-	return len(r.refusals) == 0 && (len(r.gaps) == 0 || r.policy.AcceptGap)
+	return len(r.refusals) == 0 && (len(r.needsConsent()) == 0 || r.policy.AcceptGap)
+}
+
+// needsConsent returns all that the rewind needs --accept-gap for.
+func (r *rewind) needsConsent() []*rewindGap {
+	if r.inexact == nil {
+		return r.gaps
+	}
+	return append(slices.Clip(r.gaps), r.inexact)
 }
 
 // closedAtTarget returns the watermark at the end of the backfill for a source: the lowest watermark among its splits,

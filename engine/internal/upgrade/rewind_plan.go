@@ -71,6 +71,7 @@ type rewind struct {
 	effects  []RewindEffect
 	refusals []string
 	gaps     []*rewindGap
+	inexact  *rewindGap // set if a sink needs a rewind point, and there is none
 }
 
 // planRewind plans a rewind of the epoch that s has loaded. It prefers the earlier time of an interrupted rewind, since
@@ -98,7 +99,7 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, q RewindReques
 			return r, nil
 		}
 	}
-	r, err := p.planRewindTo(ctx, s, splits, at)
+	r, err := p.planExactRewind(ctx, s, splits, at)
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +128,8 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 	}
 	if p.link != nil {
 		r.checkChainHistory()
+	}
+	if p.link != nil && !p.link.alone {
 		r.planChainInputs()
 		if err := r.planChainOutputs(ctx); err != nil {
 			return nil, err
@@ -152,7 +155,7 @@ func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
 		return nil
 	}
 	reasons := slices.Clone(r.refusals)
-	for _, g := range r.gaps {
+	for _, g := range r.needsConsent() {
 		if !r.policy.AcceptGap {
 			reasons = append(reasons, g.String()+remedyOf([]gap{g.gap}, "; "))
 		}
@@ -162,9 +165,11 @@ func (r *rewind) refusal(ctx context.Context, splits shard.Splits) error {
 		return errors.New(r.plan.Graph.Hide(text))
 	}
 	refused := &RewindGapError{text: r.plan.Graph.Hide(text)}
-	if r.link == nil {
+	if r.link == nil || r.link.alone {
+		lone := *r.planner
+		lone.link = nil
 		refused.FindEarliest(eventtime.Time(r.asked), func(to time.Time) bool {
-			later, err := r.planner.planRewindTo(ctx, r.shard, splits, to.UnixMicro())
+			later, err := lone.planExactRewind(ctx, r.shard, splits, to.UnixMicro())
 			return err == nil && later.allowed()
 		})
 	}
@@ -177,10 +182,13 @@ func (r *rewind) refuse(n *dsl.Node, format string, args ...any) {
 
 func (r *rewind) describe() *RewindPlan {
 	described := &RewindPlan{Pipeline: r.plan.Graph.Name, To: eventtime.Time(r.to), Effects: slices.Clone(r.effects)}
+	if r.link != nil && r.link.alone {
+		described.To = eventtime.Time(r.asked)
+	}
 	for i, e := range described.Effects {
 		described.Effects[i].Effect = r.plan.Graph.Hide(e.Effect)
 	}
-	for _, gap := range r.gaps {
+	for _, gap := range r.needsConsent() {
 		described.Gaps = append(described.Gaps, r.plan.Graph.Hide(gap.String()))
 	}
 	return described

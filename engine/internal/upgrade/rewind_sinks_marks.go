@@ -19,7 +19,7 @@ import (
 //  1. If all input is read again, all records so far are outdated.
 //  2. If the watermark releases the sink's rows, the records of the times that the backfill has left open are outdated.
 //  3. Otherwise nothing in a record shows which input it came from. The event time at the target positions
-//     comes close, or else the time of writing, and the mark is inexact.
+//     comes close, or else the time of writing, and the mark is inexact. That needs --accept-gap; see rewind_sinks_points.go.
 //  4. Spared windows are not written again, so the mark begins after them.
 //  5. If a single shard returns to a rewind point, the records after that point are outdated. If there were marks then,
 //     and another kind of rewind may lie between, nothing tells which earlier records counted, and the mark is inexact.

@@ -4,6 +4,7 @@ package logrange
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/log/client"
 )
@@ -73,6 +74,42 @@ func (r Reader) Read(ctx context.Context, from, to Offsets, visit func(client.To
 // ReadPartition is Read for one partition.
 func (r Reader) ReadPartition(ctx context.Context, tp client.TopicPartition, from, to int64, visit func(*client.Records) error) error {
 	return r.Read(ctx, Offsets{tp: from}, Offsets{tp: to}, func(_ client.TopicPartition, records *client.Records) error { return visit(records) })
+}
+
+// FirstTimes returns the timestamp of the first committed record in each range that has one. It reads all partitions at once.
+func FirstTimes(ctx context.Context, c *client.Client, from, to Offsets) (map[client.TopicPartition]time.Time, error) {
+	const partitionBytes = 16 << 10 // a larger first batch is sent all the same
+	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, PartitionMaxBytes: partitionBytes, MaxWait: time.Millisecond})
+	defer f.Close()
+	open := 0
+	for tp, at := range from {
+		if at < to[tp] {
+			f.OpenRange(tp, at, to[tp])
+			open++
+		}
+	}
+	var records client.Records
+	defer records.Release()
+	times := map[client.TopicPartition]time.Time{}
+	for open > 0 {
+		cursor, got, err := f.Next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		records.Reset(got)
+		found := records.Next()
+		if err := records.Err(); err != nil {
+			return nil, err
+		}
+		if found {
+			times[got.Partition] = time.UnixMilli(records.Timestamp).UTC()
+		}
+		if found || got.Next >= to[got.Partition] {
+			cursor.Close()
+			open--
+		}
+	}
+	return times, nil
 }
 
 // Partitions returns the first count partitions of a topic.
