@@ -52,6 +52,7 @@ var otherScenarios = []scenario{
 	{"many_files", manyFiles},
 	{"restart", restarts},
 	{"partitions", manyPartitions},
+	{"rewind", rewindPartitions},
 	{"node", nodeLoads},
 	{"peer_log", peerLog},
 	{"peer_latency", peerLatency},

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators"
@@ -358,30 +356,30 @@ func (w warningLines) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func TestDroppedKeysDrawAWarning(t *testing.T) {
-	inLetterSite(t, plainSource, `operators: {m: {from: s, map: {w: v}}, n: {from: s, aggregate: {compute: {n: count()}}}}
+// A filter between keyed topics dropped the keys, so the records of each key were scattered over all partitions.
+func TestRowsKeepTheirKeys(t *testing.T) {
+	inLetterSite(t, "topic: in, schema: {v: [int64]}", `operators:
+  each: {from: s, unnest: v}
+  some: {from: each, filter: v != 2}
 sinks:
-  drops: {from: m, topic: a}
-  keyed: {from: m, topic: b, key: w}
-  keyless: {from: m, topic: c, key: []}
-  counted: {from: n, topic: d}
-  forwarded: {from: s, topic: {name: e, forward: true}}
+  kept: {from: some, topic: wide}
+  routed: {from: some, topic: {name: by-, suffix: '"value"'}}
+  keyed: {from: some, topic: keyed, key: v}
+  keyless: {from: some, topic: keyless, key: []}
   dead: {from: s.errors, topic: dead}`, func(t *testing.T, s *letterSite) {
-		logged := make(warningLines, 100)
-		s.tune = func(o *Options) {
-			o.Logger = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		}
+		s.sendWhole("in", wholeRecord("a", `{"v":[1,2,3]}`), wholeRecord("b", "{"), wholeRecord("null", `{"v":[4]}`), wholeRecord("", `{"v":[5]}`), wholeRecord("c", `{"v":[6]}`))
 		s.deploy("", Options{})
-		for i, key := range []string{"null", "k", "k"} {
-			s.sendWhole("in", wholeRecord(key, `{"v":"x"}`))
-			time.Sleep(time.Second)
-			found := outputs.CheckKeys(t.Context(), s.client, s.options(s.file, Options{}).Graph)
-			if want := min(i, 1); len(found) != want || len(logged) != want {
-				t.Fatalf("after record %d, lint finds %v, and the run has warned %d times", i, found, len(logged))
+		kept := []string{`""/false "{\"v\":5}"`, `""/true "{\"v\":4}"`, `"a"/false "{\"v\":1}"`, `"a"/false "{\"v\":3}"`, `"c"/false "{\"v\":6}"`}
+		for topic, want := range map[string][]string{"wide": kept, "by-value": kept, "keyed": {`"1"/false`}, "keyless": {`""/true "{\"v\":1}"`}} {
+			got := s.readWhole(topic)
+			if len(got) != 5 || !hasAll(strings.Join(got, "\n"), want) {
+				t.Errorf("%s has %s, want %s", topic, got, want)
 			}
 		}
-		if line := <-logged; !strings.Contains(line, "sink drops: it drops the keys of topic in") {
-			t.Error(line)
+		for _, text := range s.readWhole("wide") {
+			if strings.Contains(text, `"a"/`) && !strings.HasPrefix(text, fmt.Sprint(record.Partition([]byte("a"), 4), " ")) {
+				t.Errorf("a record is not in the partition of its key: %s", text)
+			}
 		}
 	})
 }

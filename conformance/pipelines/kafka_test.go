@@ -29,6 +29,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"Producer", func(t *testing.T, k *kafka.Cluster) { producertest.Run(t, k.Plain) }},
 		{"ReplayedLetters", replayedLetters},
 		{"RightsOfAUser", rightsOfAUser},
+		{"ACLsOfTheGuide", aclsOfTheGuide},
 		{"Standbys", standbys},
 		{"Statuses", statuses},
 		{"Outbox", outbox},

@@ -18,7 +18,12 @@ groups:
         expr: millrace_disk_free_bytes / millrace_disk_size_bytes < 0.1
         for: 5m
         annotations:
-          summary: "less than a tenth of {{ $labels.instance }}'s disk is free: lower retention.ms or retention.bytes, delete topics, or grow the disk"
+          summary: "less than a tenth of {{ $labels.instance }}'s disk is free: millrace cluster info names the largest topics; set retention.ms on them, or grow the disk"
+      - alert: MillraceDiskFilling
+        expr: predict_linear(millrace_disk_free_bytes[1h], 3 * 86400) < 0
+        for: 1h
+        annotations:
+          summary: "the disk of {{ $labels.instance }} will be full within three days: millrace cluster info names the largest topics; run millrace config set topic/NAME retention.ms=604800000, or grow the disk"
       - alert: MillracePartitionsOffline
         expr: millrace_partitions_offline > 0
         for: 1m

@@ -184,7 +184,7 @@ func (k configCommands) set() *cobra.Command {
 		Long:  "Change settings.\n\n" + configResources,
 		Example: "  millrace config set topic/orders retention.ms=3600000 cleanup.policy=compact,delete\n" +
 			"  millrace config set group/shop consumer.session.timeout.ms=60000\n" +
-			"  millrace config set group/workers share.auto.offset.reset=earliest",
+			"  millrace config set group/workers share.auto.offset.reset=latest",
 		Args: term.SomeArgs("a resource, like topic/NAME"),
 		RunE: func(c *cobra.Command, args []string) error {
 			var changes []kadm.AlterConfig

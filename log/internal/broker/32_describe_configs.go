@@ -27,7 +27,8 @@ func init() {
 			{3, "type and documentation (KIP-569)"},
 			{4, "flexible"},
 		},
-		deviations: []string{"A node shows the configs that it has, with Kafka's names where they mean the same; it does not show Kafka's whole list."},
+		deviations: []string{"The default of `retention.ms` is -1, and not a week. A share group begins at the earliest record, and reads only committed ones. Topics have the further config `isolation.level`, which is described only if it is set; exclude it when a tool copies configs to Kafka.",
+			"A node shows the configs that it has, with Kafka's names where they mean the same; it does not show Kafka's whole list."},
 	}, describeConfigs)
 }
 
