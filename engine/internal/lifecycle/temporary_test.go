@@ -36,10 +36,24 @@ func drawTemporaryWith(seed uint64, analytic bool) scenario {
 	for attempt := seed; ; attempt += 1 << 32 {
 		s := complete(attempt, begin)
 		s.history = slices.DeleteFunc(s.history, func(e event) bool { return count[arrive](history{e})+count[budget](history{e}) == 0 })
-		if s.history = append(s.history, temporaryRun{abortEvery: []int64{0, 2, 3}[seed%3]}); s.isValid() {
+		if s.history = append(s.history, temporaryRun{abortEvery: []int64{0, 2, 3}[seed%3]}); s.isValid() && s.readsAllLateRows() {
 			return s
 		}
 	}
+}
+
+// readsAllLateRows reports whether each late row has a reader. A run that keeps no log stops at any other.
+func (s scenario) readsAllLateRows() bool {
+	m := s.model(len(s.history))
+	return !slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
+		for port, r := range m[n.name].ports {
+			isRead := slices.ContainsFunc(s.pipeline.sinks, func(k sink) bool { return k.from == n.name+"."+port })
+			if m[n.name].late > 0 && len(r.rows) > 0 && !isRead {
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // temporaryRun is the only run of its history.
