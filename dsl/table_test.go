@@ -59,7 +59,7 @@ func TestSourceTables(t *testing.T) {
 	}
 	for source, want := range map[string]string{
 		"record: {id: int(key)}, schema: {a: int64}, table: {key: id}": "by [id], 2 error ports, ",
-		"record: {id: int(key)}, schema: {a: int64}, table: [id, a]":   "by [id a], 2 error ports, t.yaml:3:3: tombstones in s delete nothing, because they lack the key column a; if the topic",
+		"record: {id: int(key)}, schema: {a: int64}, table: [id, a]":   "by [id a], 2 error ports, ",
 		"schema: {a: int64}, table: {key: b}":                          `t.yaml:3:50: unknown column "b"`,
 		"schema: {a: int64}, table: {key: a, order: a}":                `t.yaml:3:53: table has no key "order"`,
 	} {

@@ -45,14 +45,16 @@ func TestAnAddedTotalCountsEarlierRows(t *testing.T) {
 
 func TestAnAddedTotalWithoutItsInputNeedsAChoice(t *testing.T) {
 	for want, policy := range map[string]*StatePolicy{`{"n":8}`: {Rebuild: []string{"total"}}, `{"n":5}`: {Drop: []string{"total"}}} {
-		inSite(t, func(t *testing.T, s *site) {
-			s.addDays(1, 5)
-			s.runAWhile(copiesOrders+copySink, nil)
-			s.trimBefore("in", 2)
-			s.addDays(6, 10)
-			_ = s.refused(copiesOrders+addedTotal, Options{}, "--rebuild-state total", "--drop-state total to begin empty")
-			s.runUntil(copiesOrders+addedTotal, policy, want)
-			s.expectIncomplete(true)
+		t.Run(want, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.addDays(1, 5)
+				s.runAWhile(copiesOrders+copySink, nil)
+				s.trimBefore("in", 2)
+				s.addDays(6, 10)
+				_ = s.refused(copiesOrders+addedTotal, Options{}, "--rebuild-state total", "--drop-state total to begin empty")
+				s.runUntil(copiesOrders+addedTotal, policy, want)
+				s.expectIncomplete(true)
+			})
 		})
 	}
 }

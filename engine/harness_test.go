@@ -75,7 +75,7 @@ func newCluster(t *testing.T) client.Cluster {
 
 func newBroker(t *testing.T) *kfake.Cluster {
 	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SleepOutOfOrder())
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SleepOutOfOrder(), noRetention)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,13 +62,13 @@ func TestStateIsNotLost(t *testing.T) {
 	}{
 		{source: "mem", operator: "sums", layout: "sum"},
 		{source: "mem", operator: "sums", layout: "sum", plan: "sums kept"},
-		{source: "mem", operator: "totals", layout: "sum", plan: "sums lost", rejected: true, says: []string{"operator sums (2 entries)", "`was: sums`", "--drop-state sums"}},
+		{source: "mem", operator: "totals", layout: "sum", plan: "sums lost, totals lost", rejected: true, says: []string{"operator sums (2 entries)", "`was: sums`", "--drop-state sums"}},
 		{source: "mem", operator: "sums", layout: "max", plan: "sums lost", rejected: true, says: []string{`"sum"`, `"max"`, "--drop-state sums"}},
 		{source: "mem", operator: "sums", layout: "max", drop: []string{"totals"}, plan: "sums lost", rejected: true, says: []string{"operator sums (2 entries)"}},
 		{source: "mem", operator: "sums", layout: "max", drop: []string{"sums"}, plan: "sums lost", says: []string{"operator sums is lost"}},
 		{source: "mem", operator: "sums", layout: "max", plan: "sums kept"},
 		{source: "rows", operator: "totals", layout: "sum", drop: []string{AllOperators}, plan: "sums lost", says: []string{"positions of mem", "operator sums is lost"}},
-		{source: "rows", operator: "sums", layout: "sum", drop: []string{AllOperators}, plan: "totals lost", says: []string{"operator totals is lost"}},
+		{source: "rows", operator: "sums", layout: "sum", drop: []string{AllOperators}, plan: "sums lost, totals lost", says: []string{"operator totals is lost"}},
 		{source: "rows", operator: "sums", layout: "sum", plan: "sums kept"},
 	} {
 		g := newTestGraph("leftovers", src)
@@ -79,14 +79,14 @@ func TestStateIsNotLost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		plan := ""
+		var fates []string
 		for _, s := range states {
-			plan += fmt.Sprint(s.Operator, " ", s.Fate)
+			fates = append(fates, fmt.Sprint(s.Operator, " ", s.Fate))
 			if s.Refused != attempt.rejected {
 				t.Errorf("run %d: the plan says that it is refused: %v", i, s.Refused)
 			}
 		}
-		if plan != attempt.plan {
+		if plan := strings.Join(fates, ", "); plan != attempt.plan {
 			t.Errorf("run %d: the plan is %q, want %q", i, plan, attempt.plan)
 		}
 		if !attempt.rejected {

@@ -72,7 +72,7 @@ func (h hiddenConfigs) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 func TestHiddenSettingsLoseNothing(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.createWith("a", map[string]string{"retention.ms": "60000"})
-		s.cluster = hiddenConfigs{s.cluster, "a"}
+		s.tune = func(o *Options) { o.Cluster = hiddenConfigs{o.Cluster, "a"} }
 		w := s.start(`pipeline: p
 sources:
   a: {topic: a, schema: {v: int64}, event_time: {arrival: true, field: seen}}

@@ -187,7 +187,7 @@ func TestNewPipelineNeedsCompactedTopics(t *testing.T) {
 	for _, topic := range []string{"p.splits", "p.changelog"} {
 		t.Run(topic, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {
-				s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: topic, Partitions: 1}))
+				s.must(s.client.CreateTopics(t.Context(), client.TopicSpec{Name: topic, Partitions: 1, Configs: map[string]string{"retention.ms": "604800000"}}))
 				s.refused(totalsFile, Options{}, "millrace config set topic/"+topic+" cleanup.policy=compact")
 				s.setPolicy(topic, "compact")
 				s.add(1)

@@ -275,7 +275,7 @@ func TestAdmin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{"max.message.bytes": "2000", "retention.ms": "604800000", "cleanup.policy": "delete,compact"}
+	want := map[string]string{"max.message.bytes": "2000", "retention.ms": "-1", "cleanup.policy": "delete,compact"}
 	for _, c := range configs[0].Configs {
 		if w, ok := want[c.Key]; ok && c.MaybeValue() != w {
 			t.Errorf("%s is %q, want %q", c.Key, c.MaybeValue(), w)

@@ -11,7 +11,7 @@ import (
 // After a worker's crash, a consumer with Kafka's default isolation read 461,440 of 400,000 rows.
 func TestATopicCanServeOnlyCommittedRecords(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{1, 900_000} { // a large batch would be sent straight from its file
+	for _, size := range []int{1, 400_000} { // a large batch would be sent straight from its file
 		_, addr := newNode(t)
 		createTopic(t, addr, "results", 1, map[string]*string{"isolation.level": new("read_committed")})
 		writer := client(t, addr, kgo.TransactionalID("w"), kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -76,7 +76,7 @@ func TestDefaultsForAllNodes(t *testing.T) {
 			t.Errorf("%s of %s: %s\nwant %s", c[1], c[0], got, c[2])
 		}
 	}
-	if got := describe(w, broker, "1", "log.retention.ms"); got != "5000 from 3: log.retention.ms=5000(3) log.retention.ms=604800000(5)" {
+	if got := describe(w, broker, "1", "log.retention.ms"); got != "5000 from 3: log.retention.ms=5000(3) log.retention.ms=-1(5)" {
 		t.Errorf("of the node: %s", got)
 	}
 	if got := describe(w, broker, "", "log.retention.ms"); got != "5000 from 3: log.retention.ms=5000(3)" {
@@ -89,7 +89,7 @@ func TestDefaultsForAllNodes(t *testing.T) {
 
 	closeNode(t, n)
 	w = dial(t, serve(t, openNode(t, fs)))
-	if got := describe(w, topic, "plain", "retention.ms"); got != "5000 from 3: log.retention.ms=5000(3) log.retention.ms=604800000(5)" {
+	if got := describe(w, topic, "plain", "retention.ms"); got != "5000 from 3: log.retention.ms=5000(3) log.retention.ms=-1(5)" {
 		t.Errorf("after a restart: %s", got)
 	}
 	if code := change(w, broker, "", [2]string{"message.max.bytes", ""}); code != 0 {

@@ -22,6 +22,7 @@ func (smallDisk) Total(string) (uint64, error) { return 200 << 20, nil }
 // Without a retention, nothing but a warning in time keeps the disk from filling.
 func TestAFillingDiskIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.UnixMilli(1_700_000_000_000))) // the timestamps of batchOf
 		n := openNode(t, smallDisk{vfstest.NewMem()})
 		s := n.Session(SessionOptions{})
 		small, large := create(t, s, "small", 1), create(t, s, "large", 1)

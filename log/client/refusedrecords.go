@@ -36,7 +36,8 @@ func (e *RefusedRecords) Error() string {
 	if r := e.Records[0].Reason; r != "" {
 		return fmt.Sprintf("%v: %s", e.Cause, r)
 	}
-	if r := e.Records[0]; errors.Is(e.Cause, ErrRecordTooLarge) {
+	if errors.Is(e.Cause, ErrRecordTooLarge) {
+		r := e.Records[0]
 		return fmt.Sprintf("%v; %s", e.Cause, raiseLimit(e.Partition.Topic, len(r.Key)+len(r.Value)))
 	}
 	return e.Cause.Error()

@@ -232,7 +232,7 @@ func TestRewindWithoutStateNeedsOnlyLaterInput(t *testing.T) {
 		m.run()
 		m.trim(1)
 		m.refused(minute(0), "no record from before that time")
-		m.again(minute(1).Add(40*time.Second), "1 1")
+		m.refused(minute(1).Add(40*time.Second), "no rewind point before that time") // one commit has read all input
 		m.again(time.Time{}, "1 1 1 1 1 1")
 	})
 }

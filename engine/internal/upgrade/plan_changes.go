@@ -31,6 +31,8 @@ const (
 // But the epoch records a verdict and a loss, so that a rebuild can add the earlier rows at any time.
 const addedLate = "it was added after input was read, and lacks those rows"
 
+const isNew = "it is new"
+
 // findChanges returns the change of each keyed operator, and of stored state whose operator was removed, sorted by
 // name.
 func findChanges(p *planner) []OperatorState {
@@ -75,7 +77,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	case misfit != "":
 		s.set(unfit, misfit)
 	case p.past.needsEarlierRows(n), p.past.isNew(n) && p.past.hadInput(n) && slices.Contains(p.policy.Rebuild, n.Name):
-		s.set(unfit, "it is new")
+		s.set(unfit, isNew)
 	case columns != nil:
 		s.set(unfit, columns.reason())
 		s.conversion = columns

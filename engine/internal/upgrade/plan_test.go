@@ -49,12 +49,13 @@ func replacing(old, now string) edit {
 func having(operators ...string) edit { return func(string) string { return fileOf(operators...) } }
 
 var (
-	noEdit    = replacing("", "")
-	newFilter = replacing("amount > 0", "amount > 5")
-	newKey    = replacing("by: [city]", "by: [shop]")
-	newCall   = replacing("n: count()", "n: count(), most: max(amount)")
-	noCall    = replacing(", most: max(amount)", "")
-	newTopic  = replacing("topic: orders,", "topic: orders-v2,")
+	noEdit     = replacing("", "")
+	newFilter  = replacing("amount > 0", "amount > 5")
+	newKey     = replacing("by: [city]", "by: [shop]")
+	newCall    = replacing("n: count()", "n: count(), most: max(amount)")
+	noCall     = replacing(", most: max(amount)", "")
+	dedupFirst = replacing("  total: {from: paid,", "  once: {from: paid, dedup: {by: shop, within: 1d}}\n  total: {from: once,")
+	newTopic   = replacing("topic: orders,", "topic: orders-v2,")
 )
 
 // TestFates is the package's table, row by row. Each pipeline has read 60 days. A fate with a "!" has a warning.
@@ -87,12 +88,14 @@ func TestFates(t *testing.T) {
 		{"a week that is not", []string{daily, weekly}, nil, 54, newFilter, "rebuild=daily", "daily rebuilt, weekly kept!"},
 		{"it stays for the reader of its table", []string{early, overall}, nil, 53, newFilter, "rebuild=all", "early kept!, overall kept"},
 
-		{"new", nil, nil, 0, having(total), "", ""},
+		{"new", nil, nil, 0, having(total), "", "total rebuilt"},
+		{"new, and input is gone", nil, nil, 53, having(total), "", "total refused"},
+		{"new, and begins empty", nil, nil, 0, having(total), "drop=total", "total lost! with a loss since 03-01"},
 		{"new, complete", nil, nil, 0, having(total), "rebuild=total", "total rebuilt"},
 		{"new, with a gap", nil, nil, 53, having(total), "rebuild=all", "total rebuilt! with a loss since 02-22"},
 		{"new windows that are complete", nil, nil, 53, having(daily), "rebuild=all", "daily rebuilt"},
-		{"added late, complete", nil, having(total), 0, noEdit, "rebuild=all", "total rebuilt"},
-		{"added late, with a gap", nil, having(total), 53, noEdit, "rebuild=all", "total kept! with a loss since 03-01"},
+		{"added in front of state, complete", []string{total}, dedupFirst, 0, noEdit, "rebuild=once", "once rebuilt, total rebuilt"},
+		{"added in front of state, with a gap", []string{total}, dedupFirst, 60, noEdit, "rebuild=once", "once kept! with a loss since 03-01, total kept"},
 		{"new behind a table", []string{total}, nil, 53, having(total, best), "", "best refused, total kept"},
 		{"new behind a table, from its state", []string{total}, nil, 53, having(total, best), "rebuild=best", "best rebuilt, total kept"},
 		{"new behind final windows", []string{early}, nil, 53, having(early, overall), "rebuild=all", "early kept, overall rebuilt! with a loss since 02-23"},

@@ -44,7 +44,8 @@ func (d *FillingDisk) String() string {
 	for _, t := range d.Largest {
 		sizes = append(sizes, fmt.Sprintf("%s (%s)", t.Topic, bytesize.Format(t.Bytes)))
 	}
-	if text += ": "; len(sizes) > 0 {
+	text += ": "
+	if len(sizes) > 0 {
 		example, text = d.Largest[0].Topic, text+"the largest topics are "+strings.Join(sizes, ", ")+"; "
 	}
 	return text + "grow the disk, or let old records expire, as with `millrace config set topic/" + example + " retention.ms=604800000` for a week"

@@ -35,7 +35,8 @@ func (f *fetchState) hideAborted(part *fetchPart, r replica.FetchResult) (replic
 			return r, err
 		}
 	}
-	all, kept, aborts := r.Batches, buffers.Get(len(r.Batches))[:0], newAbortTracker(r.Aborted)
+	all, kept := r.Batches, buffers.Get(len(r.Batches))[:0]
+	aborts := newAbortTracker(r.Aborted)
 	for rest := all; len(rest) > 0; {
 		h, _ := record.ParseHeader(rest) // the log has checked it
 		if aborts.isAborted(&h) {

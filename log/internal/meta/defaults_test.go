@@ -31,13 +31,13 @@ func TestDefaultsReachTopics(t *testing.T) {
 		id   ID
 		want int64
 	}{
-		{"before", first, plain, 604800000},
+		{"before", first, plain, -1},
 		{"after", second, plain, 7},
 		{"one that comes later", second, late, 7},
 		{"one with a value of its own", second, own, 5},
-		{"the log's own", second, internal, 604800000},
+		{"the log's own", second, internal, -1},
 		{"from a snapshot", snapshot, plain, 7},
-		{"removed", apply(second, removedConfig(clusterNode, "log.retention.ms")), plain, 604800000},
+		{"removed", apply(second, removedConfig(clusterNode, "log.retention.ms")), plain, -1},
 	} {
 		if got := c.im.Topic(c.id).Number("retention.ms"); got != c.want {
 			t.Errorf("%s: retention.ms is %d, want %d", c.name, got, c.want)
@@ -51,6 +51,7 @@ func TestDefaultsReachTopics(t *testing.T) {
 func TestEveryTopicConfigHasADefaultForAllNodes(t *testing.T) {
 	none := []string{"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "remote.copy.lag.bytes",
 		"remote.copy.lag.ms", "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable"} // as in Kafka
+	none = append(none, "isolation.level")
 	for _, c := range topicConfigs {
 		if topicKeys[c.BrokerKey()] != c.Key && !slices.Contains(none, c.Key) {
 			t.Errorf("%s has no config of brokers", c.Key)
