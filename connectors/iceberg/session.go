@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
+	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/storage/objectstore"
 )
 
@@ -92,7 +93,8 @@ func (s *session) Close() {
 // open returns a data file, whose reads last as long as ctx.
 func (s *session) open(ctx context.Context, f table.DataFile) (codec.File, error) {
 	b, key, err := s.locate(f.Path())
-	return codec.File{Size: f.Bytes(), ReaderAt: rangeReader(func(p []byte, off int64) error { return b.ReadAt(ctx, key, "", p, off) })}, err
+	read := func(p []byte, off int64) error { return b.ReadAt(ctx, objectstore.Object{Key: key}, p, off) }
+	return codec.File{Size: f.Bytes(), ReaderAt: rangeReader(read)}, err
 }
 
 type rangeReader func(p []byte, off int64) error
@@ -121,8 +123,8 @@ func (s *session) locate(path string) (_ *objectstore.Bucket, key string, _ erro
 	if s.target.vended {
 		grant := s.loaded.GrantFor(path)
 		access.Endpoint, access.Region = cmp.Or(access.Endpoint, grant.Endpoint()), cmp.Or(access.Region, grant.Region())
-		if _, err := objectstore.ParseEndpoint(access.Endpoint); err != nil {
-			return nil, "", fault("set endpoint in the sink", "the catalog's s3.%v", err)
+		if err := checkVendedEndpoint(access.Endpoint); err != nil && s.access.Endpoint == "" {
+			return nil, "", err
 		}
 		access.Encryption = cmp.Or(access.Encryption, grant.Encryption())
 		access.Renew, id.grant = s.vendedKeys(path), grant.Prefix
@@ -131,6 +133,18 @@ func (s *session) locate(path string) (_ *objectstore.Bucket, key string, _ erro
 		s.buckets[id] = objectstore.NewBucket(name, access)
 	}
 	return s.buckets[id], key, nil
+}
+
+// checkVendedEndpoint refuses clear text to another machine, which only the pipeline's file may choose.
+func checkVendedEndpoint(endpoint string) error {
+	switch u, err := objectstore.ParseEndpoint(endpoint); {
+	case err != nil:
+		return fault("set endpoint in the sink", "the catalog's s3.%v", err)
+	case u.Scheme == "http" && !netconf.IsLoopback(u.Hostname()):
+		return fault("to send the rows in clear text, set endpoint: "+endpoint+" in the sink; otherwise set the store's https:// address there",
+			"the catalog's s3.endpoint is not encrypted")
+	}
+	return nil
 }
 
 // vendedKeys first returns the keys of the table as it was loaded, and then loads it for new ones.

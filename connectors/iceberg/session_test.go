@@ -169,3 +169,12 @@ func TestEncryptionOfTheSinkOrTheCatalog(t *testing.T) {
 		r.wantRows(n(1))
 	}
 }
+
+// A catalog named a store without TLS, and the sink sent it the rows, although nothing in the file said so.
+func TestACatalogCannotChooseClearText(t *testing.T) {
+	for endpoint, refused := range map[string]bool{"http://store.test:9000": true, "https://store.test": false, "http://127.0.0.1:9000": false, "": false} {
+		if err := checkVendedEndpoint(endpoint); (err != nil) != refused {
+			t.Errorf("%q: got %v", endpoint, err)
+		}
+	}
+}

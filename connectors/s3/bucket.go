@@ -49,7 +49,7 @@ func (b bucket) readRange(ctx context.Context, o lake.Object, p []byte, off int6
 	if o.Version == "" {
 		return &connectors.SetupError{Problem: "the store lists it without an ETag", Fix: "use a store that has them"}
 	}
-	err := b.ReadAt(ctx, o.Key, o.Version, p, off)
+	err := b.ReadAt(ctx, objectstore.Object{Key: o.Key, Size: o.Size, ETag: o.Version}, p, off)
 	if errors.Is(err, objectstore.ErrChanged) || errors.Is(err, fs.ErrNotExist) {
 		return lake.ErrChanged
 	}

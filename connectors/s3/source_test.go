@@ -261,6 +261,35 @@ func TestAWeakETagNamesTheListedVersion(t *testing.T) {
 	expectStop(t, err, "s3://lake/t/a: the store keeps listing a version")
 }
 
+// A store unzipped an object with Content-Encoding: gzip. The source took as many bytes of the text as the listing had, and succeeded.
+func TestAnObjectThatTheStoreUnzipsIsReadWhole(t *testing.T) {
+	const rows = 1000
+	text := bytes.Repeat([]byte(`{"n":1}`+"\n"), rows)
+	var stored bytes.Buffer
+	zipper := gzip.NewWriter(&stored)
+	_, _ = zipper.Write(text)
+	_ = zipper.Close()
+	for _, always := range []bool{false, true} {
+		m := newMock(t)
+		m.put("t/a", stored.Bytes())
+		m.on(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path != "/lake/t/a" || !always && r.Header.Get("Accept-Encoding") == "gzip" {
+				return false
+			}
+			w.Header().Set("ETag", "W/"+etag(stored.Bytes()))
+			w.Header().Set("Last-Modified", "Sun, 09 Sep 2001 01:46:40 GMT")
+			_, _ = w.Write(text)
+			return true
+		})
+		if r := newRun(t, m.verb("t/", "")+ofNumbers+", format: json"); always {
+			_, err := r.Read(nil)
+			expectStop(t, err, "its stored bytes")
+		} else {
+			r.Expect(slices.Repeat([]string{"1"}, rows)...)
+		}
+	}
+}
+
 func TestHadoopsSchemeNamesTheSameObjects(t *testing.T) {
 	m := newMock(t)
 	m.put("t/hour=10/a", parquetOf(t, 10))

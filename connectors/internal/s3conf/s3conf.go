@@ -3,6 +3,7 @@ package s3conf
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/net/netconf"
@@ -59,6 +60,9 @@ func Plan(cfg spec.Config) (_ Config, err error) {
 		return Config{}, err
 	}
 	certificates, err := netconf.PlanTLS(cfg)
+	if err == nil && certificates.Set && strings.HasPrefix(strings.ToLower(a.Endpoint), "http:") {
+		err = spec.Errorf(cfg.Get("tls").Pos, "range", "tls needs an endpoint that begins with https://")
+	}
 	return Config{a, certificates}, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -119,6 +120,11 @@ func (t TLS) HTTPClient(dir string) (*http.Client, error) {
 			MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute,
 		}},
 	}, nil
+}
+
+// IsLoopback reports whether a host is this machine by its very name, so that a connection to it needs no TLS.
+func IsLoopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
 // UntrustedFix is the remedy for a certificate that does not verify.

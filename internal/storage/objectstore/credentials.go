@@ -56,18 +56,27 @@ func (a Access) Signer() (s Signer, err error) {
 	return s, err
 }
 
+// Keys returns the present keys. It fetches those of a role before the last ones expire.
+func (s Signer) Keys(ctx context.Context) (Keys, error) {
+	v, err := s.credentials.GetWithContext(&credentials.CredContext{Context: ctx})
+	if err != nil {
+		return Keys{}, connectors.Transient(withoutURL(err))
+	}
+	return Keys{ID: v.AccessKeyID, Secret: v.SecretAccessKey, Token: v.SessionToken}, nil
+}
+
 // Sign adds the signature to the headers of r, whose body is given.
 func (s Signer) Sign(r *http.Request, body []byte, region, service string) error {
-	v, err := s.credentials.GetWithContext(&credentials.CredContext{Context: r.Context()})
+	keys, err := s.Keys(r.Context())
 	if err != nil {
-		return connectors.Transient(withoutURL(err))
+		return err
 	}
 	sum := sha256.Sum256(body)
 	r.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sum[:]))
 	// The library escapes the path once, as S3 does. Other services escape the escaped path again.
 	escaped := r.Clone(r.Context())
 	escaped.URL.Path = r.URL.EscapedPath()
-	signed := signer.SignV4WithServiceType(*escaped, v.AccessKeyID, v.SecretAccessKey, v.SessionToken, region, service)
+	signed := signer.SignV4WithServiceType(*escaped, keys.ID, keys.Secret, keys.Token, region, service)
 	r.Header, r.URL.RawQuery = signed.Header, signed.URL.RawQuery
 	return nil
 }
@@ -109,6 +118,7 @@ func keysOf(c *credentials.Credentials) Keys {
 
 func (a Access) roleCredentials() (*credentials.Credentials, error) {
 	role := &credentials.IAM{Client: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}}
+	role.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	switch other, _ := firstVariable("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"); {
 	case other == "AWS_WEB_IDENTITY_TOKEN_FILE": // only this service lies beyond a proxy
 		role.Client.Transport = &http.Transport{DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}

@@ -69,7 +69,7 @@ func (f *Folder) Put(ctx context.Context, key string, size int64, crc32c uint32,
 
 // ReadAt fills p. The error for a missing object is fs.ErrNotExist, and for one that is too short io.EOF.
 func (f *Folder) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
-	err := f.bucket.ReadAt(ctx, f.prefix+key, "", p, off)
+	err := f.bucket.ReadAt(ctx, Object{Key: f.prefix + key}, p, off)
 	if err == ErrChanged {
 		return fmt.Errorf("it is too short: %w", io.EOF)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -68,23 +69,34 @@ func (b *Bucket) Get(ctx context.Context, key string, limit int64) ([]byte, erro
 	return content, nil
 }
 
-// ReadAt fills p from an object, which must have the ETag unless that is "". The error may be fs.ErrNotExist
-// or ErrChanged. It checks the answer, since a store may ignore the condition or the range.
-func (b *Bucket) ReadAt(ctx context.Context, key, etag string, p []byte, off int64) error {
+// ReadAt fills p from an object, which must have its ETag and its Size unless those are zero. The error may be
+// fs.ErrNotExist or ErrChanged. It checks the answer, since a store may ignore the condition or the range, or unzip the object.
+func (b *Bucket) ReadAt(ctx context.Context, o Object, p []byte, off int64) error {
 	c, err := b.connect()
 	if err != nil || len(p) == 0 {
 		return err
 	}
+	zipped := false
 	get := func(conditional bool) (io.ReadCloser, minio.ObjectInfo, http.Header, error) {
 		var options minio.GetObjectOptions
 		_ = options.SetRange(off, off+int64(len(p))-1) // p is not empty
 		if conditional {
-			_ = options.SetMatchETag(opaqueTag(etag))
+			_ = options.SetMatchETag(opaqueTag(o.ETag))
 		}
-		return c.GetObject(ctx, b.name, key, options)
+		if zipped {
+			options.Set("Accept-Encoding", "gzip")
+		}
+		return c.GetObject(ctx, b.name, o.Key, options)
 	}
-	body, info, header, err := get(etag != "" && !b.weak.Load())
+	body, info, header, err := get(o.ETag != "" && !b.weak.Load())
 	if responseOf(err).StatusCode == http.StatusPreconditionFailed {
+		body, info, header, err = get(false)
+	}
+	if err == nil && !o.isServed(off, info.Size, header) {
+		// Google's store unzips an object with Content-Encoding: gzip, unless the request accepts that. If every
+		// request did, a proxy would compress plain objects.
+		_ = body.Close()
+		zipped = true
 		body, info, header, err = get(false)
 	}
 	if responseOf(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
@@ -97,17 +109,28 @@ func (b *Bucket) ReadAt(ctx context.Context, key, etag string, p []byte, off int
 		b.weak.Store(true)
 	}
 	switch {
-	case etag != "" && opaqueTag(info.ETag) != opaqueTag(etag):
+	case o.ETag != "" && opaqueTag(info.ETag) != opaqueTag(o.ETag):
 		return ErrChanged
-	case off > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", off)):
-		return &connectors.SetupError{Problem: "the store does not serve ranges of it", Fix: "use an endpoint that passes on the header Range"}
-	case etag == "" && info.Size >= 0 && info.Size < int64(len(p)):
+	case !o.isServed(off, info.Size, header):
+		return &connectors.SetupError{Problem: "the store does not serve ranges of its stored bytes",
+			Fix: "use an endpoint that passes on the header Range, or store the object without a Content-Encoding"}
+	case o.ETag == "" && info.Size >= 0 && info.Size < int64(len(p)):
 		return ErrChanged
 	}
 	if _, err := io.ReadFull(body, p); err != nil {
 		return b.failure(ctx, c, fmt.Errorf("read the answer: %v", err), "")
 	}
 	return nil
+}
+
+// isServed reports whether an answer of a length, which is -1 if unknown, has the stored bytes from an offset on.
+func (o Object) isServed(off, length int64, header http.Header) bool {
+	span, total, _ := strings.Cut(header.Get("Content-Range"), "/")
+	if span == "" {
+		return off == 0 && (o.Size == 0 || length == o.Size)
+	}
+	size, err := strconv.ParseInt(total, 10, 64) // a store need not know it
+	return strings.HasPrefix(span, fmt.Sprintf("bytes %d-", off)) && (err != nil || o.Size == 0 || size == o.Size)
 }
 
 // opaqueTag returns an ETag without its quotes and its mark of weakness.

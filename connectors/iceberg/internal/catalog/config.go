@@ -62,8 +62,16 @@ func Plan(verb spec.Config) (c Config, err error) {
 	if c.login, err = netconf.PlanSecrets(*cfg, netconf.Resource, planLogin); err != nil {
 		return c, err
 	}
-	c.tls, err = netconf.PlanTLS(*cfg)
+	if c.tls, err = netconf.PlanTLS(*cfg); err == nil && c.tls.Set && !c.usesTLS() {
+		err = spec.Errorf(cfg.Get("tls").Pos, "range", "tls needs a url that begins with https://")
+	}
 	return c, err
+}
+
+func (c Config) usesTLS() bool {
+	secure := func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }
+	client := c.login.Get().oauth
+	return secure(c.url) || client != nil && secure(client.config.TokenURL)
 }
 
 // IsS3Tables reports whether the tables are in Amazon S3 Tables, through its own endpoint or that of Glue.
