@@ -49,6 +49,9 @@ type Schema struct {
 type SchemaID struct {
 	Number int32
 	GUID   [16]byte
+	// Subject, if not "", is the subject of the message. A registry with contexts needs it, because each context numbers
+	// its own schemas. The schema need not be a version of it. Unframe leaves it empty.
+	Subject string
 }
 
 func (id SchemaID) String() string {

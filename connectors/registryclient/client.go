@@ -103,6 +103,7 @@ func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
 // document is a schema in a request or response. Unlike sr.Schema it admits any type, and ignores rules.
 type document struct {
 	ID         int32                `json:"id,omitempty"`
+	Subject    string               `json:"subject,omitempty"`
 	Version    int                  `json:"version,omitempty"`
 	Type       string               `json:"schemaType,omitempty"`
 	Text       string               `json:"schema"`
@@ -114,22 +115,33 @@ func (c *Client) Schema(ctx context.Context, id codec.SchemaID) (*codec.Schema, 
 	if s := c.cache.get(id); s != nil {
 		return s, nil
 	}
-	path := "/schemas/ids/"
-	if id.GUID != [16]byte{} {
-		path = "/schemas/guids/"
-	}
-	d, err := c.fetch(ctx, http.MethodGet, path+id.String(), nil)
+	d, err := c.fetchByID(ctx, id)
 	if code(err) == sr.ErrSchemaNotFound.Code {
 		return nil, fmt.Errorf("schema %s: %w", id, codec.ErrNoSchema)
 	} else if err != nil {
 		return nil, classify(ctx, "look up schema "+id.String(), err)
 	}
 	d.ID, d.Version = cmp.Or(id.Number, d.ID), 0
+	d.Subject = cmp.Or(d.Subject, id.Subject)
 	s, err := c.complete(ctx, "", d)
 	if err == nil {
 		c.cache.put(id, s, forever)
 	}
 	return s, err
+}
+
+// fetchByID lets the registry find a number's context by the subject. If the schema is not a version of that subject,
+// it is one of the subject's context.
+func (c *Client) fetchByID(ctx context.Context, id codec.SchemaID) (document, error) {
+	if id.GUID != [16]byte{} {
+		return c.fetch(ctx, http.MethodGet, "/schemas/guids/"+id.String(), nil)
+	}
+	path := "/schemas/ids/" + id.String()
+	d, err := c.fetch(sr.WithParams(ctx, sr.Subject(id.Subject)), http.MethodGet, path, nil)
+	if wider := contextOf(id.Subject); lacksSchema(err) && wider != id.Subject {
+		return c.fetch(sr.WithParams(ctx, sr.Subject(wider)), http.MethodGet, path, nil)
+	}
+	return d, err
 }
 
 // Version returns a version of a subject, or with codec.Latest the highest.
@@ -245,7 +257,7 @@ func (c *Client) fetch(ctx context.Context, method, path string, body any) (d do
 // complete fetches a schema's references, nearest first.
 func (c *Client) complete(ctx context.Context, subject string, d document) (*codec.Schema, error) {
 	s := &codec.Schema{ID: d.ID, Subject: subject, Version: d.Version, Type: cmp.Or(d.Type, "AVRO"), Text: d.Text, Imports: map[string]string{}}
-	for queue := d.References; len(queue) > 0; queue = queue[1:] {
+	for queue := d.referencesIn(cmp.Or(d.Subject, subject)); len(queue) > 0; queue = queue[1:] {
 		ref := queue[0]
 		if _, ok := s.Imports[ref.Name]; ok {
 			continue
@@ -261,9 +273,29 @@ func (c *Client) complete(ctx context.Context, subject string, d document) (*cod
 				Fix:     "register it with fewer references",
 			}
 		}
-		queue = append(queue, imported.References...)
+		queue = append(queue, imported.referencesIn(ref.Subject)...)
 	}
 	return s, nil
+}
+
+// referencesIn returns the references of a subject's schema. Those that name no context are in the subject's.
+func (d document) referencesIn(subject string) []sr.SchemaReference {
+	all := slices.Clone(d.References)
+	for i, ref := range all {
+		if contextOf(ref.Subject) == "" {
+			all[i].Subject = contextOf(subject) + ref.Subject
+		}
+	}
+	return all
+}
+
+// contextOf returns the prefix of a subject that names its context, such as ":.eu:", or "".
+func contextOf(subject string) string {
+	rest, qualified := strings.CutPrefix(subject, ":.")
+	if name, _, ends := strings.Cut(rest, ":"); qualified && ends {
+		return ":." + name + ":"
+	}
+	return ""
 }
 
 // escape keeps a subject one segment of a path, even if it is "..".

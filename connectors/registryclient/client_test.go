@@ -130,6 +130,28 @@ func TestReferencesAreFollowedOnce(t *testing.T) {
 	}
 }
 
+// A record whose subject was in the context .eu was read with the schema that had its ID in the default context.
+func TestAnIDBelongsToItsSubjectsContext(t *testing.T) {
+	const refers = `"references":[{"name":"a","subject":"a","version":1}]`
+	c, _ := connect(t, answers(new(atomic.Int32), map[string]string{
+		"GET /schemas/ids/7":                           `{"schema":"stock",` + refers + `}`,
+		"GET /schemas/ids/7?subject=%3A.eu%3Aorders":   `{"schema":"order",` + refers + `}`,
+		"GET /schemas/ids/7?subject=%3A.eu%3A":         `{"schema":"order",` + refers + `}`,
+		"GET /schemas/ids/7?subject=orders":            `{"schema":"order","subject":":.eu:orders",` + refers + `}`,
+		"GET /subjects/a/versions/1?deleted=true":      `{"schema":"default"}`,
+		"GET /subjects/:.eu:a/versions/1?deleted=true": `{"schema":"eu","references":[{"name":"b","subject":"b","version":1},{"name":"c","subject":":.us:c","version":1}]}`,
+		"GET /subjects/:.eu:b/versions/1?deleted=true": `{"schema":"eu"}`,
+		"GET /subjects/:.us:c/versions/1?deleted=true": `{"schema":"us"}`,
+	}))
+	const order, stock = "order map[a:eu b:eu c:us]", "stock map[a:default]"
+	for subject, want := range map[string]string{"": stock, "other": stock, "orders": order, ":.eu:orders": order, ":.eu:other": order} {
+		s, err := c.Schema(t.Context(), codec.SchemaID{Number: 7, Subject: subject})
+		if err != nil || fmt.Sprint(s.Text, " ", s.Imports) != want {
+			t.Errorf("%q: got %v, %v; want %s", subject, s, err, want)
+		}
+	}
+}
+
 func TestEndlessReferencesAreRefused(t *testing.T) {
 	var n atomic.Int32
 	c, _ := connect(t, func(w http.ResponseWriter, _ *http.Request) {

@@ -113,13 +113,13 @@ func (u *unframer) decode(ctx context.Context, tp client.TopicPartition, r *clie
 	keyHeader, valueHeader := framed.Headers(&r.Record)
 	if u.keys {
 		// A key that is a number in binary begins like a frame, so it is no fault if it does not decode.
-		if u.key, _, err = u.decoder.AppendJSON(ctx, u.key[:0], r.Key, keyHeader); err == nil {
+		if u.key, _, err = u.decoder.AppendJSONOf(ctx, tp.Topic, true, u.key[:0], r.Key, keyHeader); err == nil {
 			u.decoded.Key = u.key
 		} else if u.strict && codec.Halts(err) {
 			return nil, err
 		}
 	}
-	switch u.value, _, err = u.decoder.AppendJSON(ctx, u.value[:0], r.Value, valueHeader); {
+	switch u.value, _, err = u.decoder.AppendJSONOf(ctx, tp.Topic, false, u.value[:0], r.Value, valueHeader); {
 	case err == nil:
 		u.decoded.Value = u.value
 	case u.strict && codec.Halts(err):

@@ -22,8 +22,15 @@ const maxSchemas = 1024
 type Decoder struct {
 	registry codec.Registry
 	timeout  time.Duration
-	known    map[codec.SchemaID]answer
+	known    map[question]answer
 	outage   error
+}
+
+// question is a schema's ID in the keys or values of a topic.
+type question struct {
+	id    codec.SchemaID
+	topic string
+	key   bool
 }
 
 type answer struct {
@@ -34,7 +41,7 @@ type answer struct {
 
 // NewDecoder returns a decoder that waits for the registry at most timeout at a time.
 func NewDecoder(registry codec.Registry, timeout time.Duration) *Decoder {
-	return &Decoder{registry: registry, timeout: timeout, known: map[codec.SchemaID]answer{}}
+	return &Decoder{registry: registry, timeout: timeout, known: map[question]answer{}}
 }
 
 // Forget makes the decoder ask the registry again, even after an outage.
@@ -58,18 +65,29 @@ func Headers(r *record.Record) (key, value []byte) {
 
 // AppendJSON appends a key or value as one line of JSON, and returns its schema. header is from Headers. The
 // error is codec.ErrNotFramed if the data is null or names no schema; see also codec.Halts.
+//
+// It looks for the schema in the registry's default context. Use AppendJSONOf if the topic is known.
 func (d *Decoder) AppendJSON(ctx context.Context, dst, data, header []byte) ([]byte, *codec.Schema, error) {
+	return d.AppendJSONOf(ctx, "", false, dst, data, header)
+}
+
+// AppendJSONOf is AppendJSON for a value of a topic, or with key for a key. The topic's subject selects the registry's context.
+func (d *Decoder) AppendJSONOf(ctx context.Context, topic string, key bool, dst, data, header []byte) ([]byte, *codec.Schema, error) {
 	id, tail, payload, err := codec.Unframe(data, header)
 	if err != nil || data == nil {
 		return dst, nil, codec.ErrNotFramed
 	}
-	a, ok := d.known[id]
+	q := question{id, topic, key}
+	a, ok := d.known[q]
 	if !ok {
 		if len(d.known) == maxSchemas {
 			clear(d.known)
 		}
+		if topic != "" {
+			id.Subject = codec.Env{Topic: topic, Key: key}.Subject()
+		}
 		a = d.lookUp(ctx, id)
-		d.known[id] = a
+		d.known[q] = a
 	}
 	if a.err != nil {
 		return dst, nil, a.err

@@ -64,7 +64,7 @@ func parseQuery(r *api.Request) (q search.Query, err error) {
 	if err := cmp.Or(limitErr, scannedErr); err != nil {
 		return q, err
 	}
-	q = search.Query{Cursor: params.Get("cursor"), Limit: int(limit), MaxScanned: int(scanned), Decoder: search.NewDecoder(r.Registry())}
+	q = search.Query{Cursor: params.Get("cursor"), Limit: int(limit), MaxScanned: int(scanned), Decoder: search.NewDecoder(r.Registry(), r.PathValue("topic"))}
 	switch level := params.Get("isolation"); level {
 	case "", "read_committed":
 		q.Isolation = client.ReadCommitted
@@ -129,7 +129,7 @@ func getRecord(r *api.Request, v *logview.View) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return search.Show(r.Context(), search.NewDecoder(r.Registry()), partition, found, recordBytes), nil
+	return search.Show(r.Context(), search.NewDecoder(r.Registry(), r.PathValue("topic")), partition, found, recordBytes), nil
 }
 
 func downloadRecord(r *api.Request, v *logview.View) (any, error) {

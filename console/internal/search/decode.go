@@ -24,15 +24,18 @@ type Decoded struct {
 	Error      string `json:"error,omitempty"` // in place of the others
 }
 
-// Decoder serves one request. A nil Decoder decodes nothing.
-type Decoder struct{ frames *framed.Decoder }
+// Decoder serves one request for a topic's records. A nil Decoder decodes nothing.
+type Decoder struct {
+	frames *framed.Decoder
+	topic  string
+}
 
 // NewDecoder returns nil for a nil registry.
-func NewDecoder(registry codec.Registry) *Decoder {
+func NewDecoder(registry codec.Registry, topic string) *Decoder {
 	if registry == nil {
 		return nil
 	}
-	return &Decoder{framed.NewDecoder(registry, registryTimeout)}
+	return &Decoder{framed.NewDecoder(registry, registryTimeout), topic}
 }
 
 // entry is a record with its key and value as the user sees them.
@@ -52,7 +55,7 @@ func (d *Decoder) decode(ctx context.Context, r record.Record) entry {
 	e := entry{Record: r, key: reading{text: r.Key}, value: reading{text: r.Value}}
 	if d != nil {
 		keyHeader, valueHeader := framed.Headers(&r)
-		e.key, e.value = d.read(ctx, r.Key, keyHeader), d.read(ctx, r.Value, valueHeader)
+		e.key, e.value = d.read(ctx, true, r.Key, keyHeader), d.read(ctx, false, r.Value, valueHeader)
 		if !codec.Halts(e.key.err) { // a number in binary begins like a frame
 			e.key.err = nil
 		}
@@ -69,8 +72,8 @@ func (e *entry) hasKey(want []byte) bool {
 	return bytes.Equal(text, want) || bytes.Equal(e.Key, want)
 }
 
-func (d *Decoder) read(ctx context.Context, data, header []byte) reading {
-	json, schema, err := d.frames.AppendJSON(ctx, nil, data, header)
+func (d *Decoder) read(ctx context.Context, key bool, data, header []byte) reading {
+	json, schema, err := d.frames.AppendJSONOf(ctx, d.topic, key, nil, data, header)
 	switch {
 	case err == nil:
 		return reading{text: json, schema: schema}

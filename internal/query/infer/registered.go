@@ -62,20 +62,21 @@ type variant struct {
 }
 
 // variantsIn returns the variants that records have, the last record's first, and whether any names a schema.
-func variantsIn(ctx context.Context, registry codec.Registry, records []Record) (all []variant, named bool, _ error) {
+func variantsIn(ctx context.Context, env codec.Env, records []Record) (all []variant, named bool, _ error) {
 	type known struct {
 		schema *codec.Schema // nil if the registry lacks it
 		namer  codec.TypeNamer
 	}
-	seen := map[codec.SchemaID]known{}
+	seen, subject := map[codec.SchemaID]known{}, env.Subject()
 	for _, r := range slices.Backward(records) {
 		id, tail, payload, err := codec.Unframe(r.Value, r.ValueSchema)
+		id.Subject = subject
 		k, ok := seen[id]
 		if err != nil || !ok && len(seen) == maxSchemas {
 			continue // the check counts it
 		}
 		if !ok {
-			if k.schema, err = registry.Schema(ctx, id); err == nil {
+			if k.schema, err = env.Registry.Schema(ctx, id); err == nil {
 				translator, _ := framed.Translator(k.schema) // addRegistered reports its error
 				k.namer, _ = translator.(codec.TypeNamer)
 			} else if !errors.Is(err, codec.ErrNoSchema) {
@@ -98,7 +99,7 @@ func variantsIn(ctx context.Context, registry codec.Registry, records []Record) 
 }
 
 func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records []Record) error {
-	variants, named, err := variantsIn(ctx, env.Registry, records)
+	variants, named, err := variantsIn(ctx, env, records)
 	if err != nil {
 		return err
 	}

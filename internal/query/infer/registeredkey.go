@@ -20,12 +20,13 @@ func hasFramedKey(r Record) bool {
 
 // keySchema returns the schema and payload of the first key that names one, or else the subject's latest schema.
 func keySchema(ctx context.Context, env codec.Env, records []Record) (_ *codec.Schema, sample []byte, _ error) {
+	env.Key = true
 	if i := slices.IndexFunc(records, hasFramedKey); i >= 0 {
 		id, tail, payload, _ := codec.Unframe(records[i].Key, records[i].KeySchema)
+		id.Subject = env.Subject()
 		registered, err := env.Registry.Schema(ctx, id)
 		return registered, slices.Concat(tail, payload), err
 	}
-	env.Key = true
 	registered, err := env.Registry.Version(ctx, env.Subject(), codec.Latest)
 	return registered, nil, err
 }

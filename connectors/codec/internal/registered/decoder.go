@@ -57,7 +57,7 @@ func (d *decoder) Open(ctx context.Context, env codec.Env) error {
 	if _, follows := d.Reader.(Follower); follows && watch.subject != "" {
 		env.Registry = watch
 	}
-	d.plans = NewPlans(env.Registry, func(writer *codec.Schema) (Decode, error) {
+	d.plans = NewPlans(env.Registry, watch.subject, func(writer *codec.Schema) (Decode, error) {
 		if writer.Type != d.options.Type {
 			return nil, fmt.Errorf("it is for the format %s, not %s", formatOf(writer), d.options.Name)
 		}

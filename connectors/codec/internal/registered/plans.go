@@ -24,6 +24,7 @@ const (
 // answers. So a look-up runs by itself, and the next call for the same ID picks up its result.
 type Plans[P any] struct {
 	registry codec.Registry
+	subject  string // as in codec.SchemaID
 	prepare  func(*codec.Schema) (P, error)
 
 	byID    map[codec.SchemaID]*plan[P]
@@ -46,9 +47,9 @@ type lookup struct {
 	err    error
 }
 
-// NewPlans returns Plans that call prepare for each new schema.
-func NewPlans[P any](r codec.Registry, prepare func(*codec.Schema) (P, error)) *Plans[P] {
-	return &Plans[P]{registry: r, prepare: prepare, byID: map[codec.SchemaID]*plan[P]{}}
+// NewPlans returns Plans that call prepare for each new schema of a subject's messages.
+func NewPlans[P any](r codec.Registry, subject string, prepare func(*codec.Schema) (P, error)) *Plans[P] {
+	return &Plans[P]{registry: r, subject: subject, prepare: prepare, byID: map[codec.SchemaID]*plan[P]{}}
 }
 
 // Get returns the plan of a schema. Unless codec.Halts reports true for the error, the record is at fault.
@@ -110,7 +111,7 @@ func (p *Plans[P]) fetch(ctx context.Context, id codec.SchemaID) (*codec.Schema,
 		go func() {
 			defer close(l.done)
 			defer cancel()
-			l.schema, l.err = p.registry.Schema(detached, id)
+			l.schema, l.err = p.registry.Schema(detached, codec.SchemaID{Number: id.Number, GUID: id.GUID, Subject: p.subject})
 		}()
 		p.pending = l
 	}

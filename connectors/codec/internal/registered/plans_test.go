@@ -29,7 +29,7 @@ func (r *distant) Schema(ctx context.Context, id codec.SchemaID) (*codec.Schema,
 }
 
 func plansOf(r *distant) *Plans[int32] {
-	return NewPlans(r, func(s *codec.Schema) (int32, error) { return s.ID, nil })
+	return NewPlans(r, "", func(s *codec.Schema) (int32, error) { return s.ID, nil })
 }
 
 func TestLookupOutlivesInterruptedReads(t *testing.T) {
