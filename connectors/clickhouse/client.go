@@ -36,6 +36,7 @@ const (
 	codeSyntax         = 62
 	codeTooManyParts   = 252 // also for too many partitions in one insert
 	codeTooLargeToDrop = 359
+	codeNoSession      = 372
 	codeConstraint     = 469
 	codeDenied         = 497
 )
@@ -47,6 +48,7 @@ var outages = []int{
 	173, 201, 202, 203, 241, 243, codeTooManyParts, 439, 745, // a lack of memory, disk, threads or quota
 	236, 394, 473, // cancelled, as in a shutdown
 	225, 242, 244, 254, 285, 286, 289, 319, 999, // a replica, its quorum or Keeper
+	373,           // a session whose last request has not yet released it
 	425, 499, 500, // storage
 }
 
@@ -97,7 +99,8 @@ func planServer(cfg spec.Config) (s server, err error) {
 // client runs statements. Its errors are ErrTransient or a SetupError, and hold no URL.
 type client struct {
 	server
-	http *http.Client
+	http       *http.Client
+	parameters url.Values // of each request
 }
 
 func (s server) connect(env connectors.Env) (*client, error) {
@@ -105,7 +108,7 @@ func (s server) connect(env connectors.Env) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{s, c}, nil
+	return &client{server: s, http: c}, nil
 }
 
 func (c *client) close() { c.http.CloseIdleConnections() }
@@ -139,6 +142,7 @@ func (c *client) post(ctx context.Context, parameters url.Values, body net.Buffe
 func (c *client) send(ctx context.Context, parameters url.Values, body net.Buffers) (*http.Response, error) {
 	u := *c.url.Get()
 	all := u.Query()
+	maps.Copy(all, c.parameters)
 	maps.Copy(all, parameters)
 	all.Set("wait_end_of_query", "1") // or the status is sent before the outcome is known
 	u.RawQuery = all.Encode()
@@ -212,6 +216,8 @@ func classify(number, message string) error {
 	case code == codeTooManyParts && strings.Contains(message, "max_partitions_per_insert_block"):
 		// The delivery cannot be cut into smaller ones, which would have other tokens.
 		fix = "add max_partitions_per_insert_block=1000 to the url's parameters, or give the table a coarser PARTITION BY"
+	case code == codeNoSession: // see upToDate
+		return connectors.Transient(errors.New("a request has reached another replica than the one before; if that lasts, let the balancer keep a session_id on one replica, or name one in the url"))
 	case slices.Contains(outages, code):
 		return connectors.Transient(errors.New(problem))
 	}

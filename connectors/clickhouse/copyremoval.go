@@ -32,7 +32,7 @@ func (w *copyWrite) remove(ctx context.Context) error {
 	if alternatives == nil {
 		return nil
 	}
-	return w.run(ctx, w.sweepSQL(versionMs(w.Rows()), w.Rows().From)+" AND ("+strings.Join(alternatives, " OR ")+")")
+	return w.runOn(ctx, w.into, w.sweepSQL(versionMs(w.Rows()), w.Rows().From)+" AND ("+strings.Join(alternatives, " OR ")+")")
 }
 
 // conditionsOf compares dates and times as numbers, since a bound can lie outside the server's years.

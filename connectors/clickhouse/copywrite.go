@@ -129,7 +129,7 @@ func (w *copyWrite) insertKeepingDropped(ctx context.Context, d connectors.Deliv
 	}
 	err := w.insert(ctx, rows, d)
 	if err == nil {
-		err = w.run(ctx, w.joinSQL(rows))
+		err = w.runOn(ctx, w.table, w.joinSQL(rows))
 	}
 	return cmp.Or(err, w.drop(ctx, rows))
 }
@@ -181,7 +181,7 @@ func (w *copyWrite) finish(ctx context.Context) error {
 	w.Next.SetOwn(w.copyState)
 	if w.Complete() && w.Ms != 0 {
 		w.Next.SetOwn(copyState{UUID: w.into.UUID})
-		if err := w.run(ctx, w.sweepSQL(w.Ms, w.Offset)); err != nil {
+		if err := w.runOn(ctx, w.into, w.sweepSQL(w.Ms, w.Offset)); err != nil {
 			return err
 		}
 	}

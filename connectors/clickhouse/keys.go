@@ -47,6 +47,9 @@ func (l keyLister) list(ctx context.Context, env connectors.Env, emit func(*colu
 		expression, zone := l.keyText(column, l.schema.Columns[i].Type.Kind)
 		selected, texts = append(selected, "hex("+expression+")"), append(texts, flat.KeyText{Hex: true, Zone: zone})
 	}
+	if c, err = c.upToDate(ctx, table); err != nil {
+		return err
+	}
 	keys := flat.NewKeys(l.schema, texts, emit)
 	err = c.eachRow(ctx, fmt.Sprintf("SELECT %s FROM %s FINAL", strings.Join(selected, ", "), l.table.SQL()), len(selected), keys.Add)
 	if denied := exceptionOf(err, codeDenied); denied != nil {
