@@ -17,6 +17,7 @@ type fakeBroker struct {
 	mu           sync.Mutex // guards the rest
 	refusal      byte       // of every connection
 	grant        byte       // of every filter
+	expiry       *uint32    // that it imposes on the session
 	client       net.Conn
 	id           string // of the session; "" if there is none
 	connect      *packets.Connect
@@ -79,13 +80,18 @@ func (b *fakeBroker) handle(c net.Conn, p packets.Packet) {
 			reply(b.client, &packets.Disconnect{ReasonCode: packets.DisconnectSessionTakenOver, Properties: none})
 			_ = b.client.Close()
 		}
-		reply(c, &packets.Connack{ReasonCode: b.refusal, SessionPresent: b.id == p.ClientID, Properties: none})
+		reply(c, &packets.Connack{ReasonCode: b.refusal, SessionPresent: b.id == p.ClientID, Properties: &packets.Properties{SessionExpiryInterval: b.expiry}})
 		b.client, b.id, b.connect = c, p.ClientID, p
+		b.subscribed = nil
 		for _, m := range b.unacked {
 			reply(c, m)
 		}
 	case *packets.Subscribe:
-		b.subscribed = p.Subscriptions
+		if len(p.Subscriptions) > 8 { // as AWS IoT does
+			_ = c.Close()
+			return
+		}
+		b.subscribed = append(b.subscribed, p.Subscriptions...)
 		reply(c, &packets.Suback{PacketID: p.PacketID, Reasons: slices.Repeat([]byte{b.grant}, len(p.Subscriptions)), Properties: none})
 	case *packets.Unsubscribe:
 		b.unsubscribed = append(b.unsubscribed, p.Topics...)

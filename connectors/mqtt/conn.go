@@ -49,6 +49,7 @@ type conn struct {
 	net.Conn
 	in      *bufio.Reader
 	resumed bool          // the broker had the session
+	expiry  time.Duration // for which the broker will keep it
 	silence time.Duration // after which the broker counts as gone
 
 	interrupted atomic.Bool
@@ -64,7 +65,7 @@ func (b broker) connect(ctx context.Context, dir, id string, expiry time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: socket, silence: timeout, closing: make(chan struct{})}
+	c := &conn{Conn: socket, expiry: expiry, silence: timeout, closing: make(chan struct{})}
 	c.in = bufio.NewReaderSize(c, 64<<10)
 	defer context.AfterFunc(ctx, c.interrupt)()
 	interval, err := b.handshake(c, b.request(id, expiry))
@@ -125,6 +126,9 @@ func (b broker) handshake(c *conn, request *packets.Connect) (time.Duration, err
 	}
 	b.url.Accepted()
 	c.resumed = ack.SessionPresent
+	if seconds := ack.Properties.SessionExpiryInterval; seconds != nil {
+		c.expiry = time.Duration(*seconds) * time.Second
+	}
 	if seconds := ack.Properties.ServerKeepAlive; seconds != nil && *seconds > 0 {
 		return time.Duration(*seconds) * time.Second, nil
 	}

@@ -58,6 +58,26 @@ func TestPlanRefuses(t *testing.T) {
 	}
 }
 
+// A broker like AWS IoT closed the connection at nine filters, and nothing said that it kept the session for only an hour.
+func TestABrokerWithLimits(t *testing.T) {
+	b := newFakeBroker(t)
+	b.locked(func() { b.expiry = new(uint32(3600)) })
+	box, log := connectortest.NewInbox(), new(bytes.Buffer)
+	env := connectors.Env{Logger: slog.New(slog.NewTextHandler(log, nil))}
+	plan := planOf(t, b.url, "a, b, c, d, e, f, g, h, i, j", "")
+	if err := plan.Check(t.Context(), env); err != nil {
+		t.Fatal(err)
+	}
+	r := box.Start(t, plan.Intake, env)
+	r.AwaitConnected()
+	_ = r.Stop()
+	b.locked(func() {
+		if len(b.subscribed) != 10 || !strings.Contains(log.String(), "session_expiry: 3600s") {
+			t.Errorf("subscribed to %v, and logged %q", b.subscribed, log)
+		}
+	})
+}
+
 func TestAsksForALosslessSession(t *testing.T) {
 	b := newFakeBroker(t)
 	for expiry, env := range map[uint32]connectors.Env{7 * 86400: {}, 0: connectors.Env{}.WithService(connectors.TemporaryLog{})} {

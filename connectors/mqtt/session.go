@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 
@@ -16,6 +17,9 @@ import (
 
 // idPrefix begins every client ID.
 const idPrefix = "millrace-"
+
+// filtersPerPacket is the most that AWS IoT takes in one SUBSCRIBE or UNSUBSCRIBE.
+const filtersPerPacket = 8
 
 // The values of Retain Handling.
 const (
@@ -32,6 +36,9 @@ type session struct {
 	conn   *conn
 	to     connectors.Intake
 	health connectors.Health
+
+	ungranted    requests
+	unsubscribes int // that the broker has not answered
 
 	records []connectors.IntakeRecord
 	parts   []connectors.IntakePart
@@ -61,6 +68,10 @@ func (s *source) receive(ctx context.Context, env connectors.Env, to connectors.
 	if to.Cursor() != nil && !c.resumed {
 		env.Lose("session_expired", 0, "the broker no longer has the session, and with it the messages since the last connection; check session_expiry and the broker's persistence")
 	}
+	if c.expiry < expiry.Truncate(time.Second) && env.Logger != nil {
+		env.Logger.Warn(fmt.Sprintf("source %s: the broker keeps the session for only %v, so a longer stop loses messages; raise the broker's limit, or set session_expiry: %ds",
+			env.Node, c.expiry, max(c.expiry/time.Second, 1)))
+	}
 	ss := &session{source: s, conn: c, to: to, health: env.Health()}
 	if err := ss.subscribe(ctx); err != nil {
 		return err
@@ -73,17 +84,23 @@ func (s *source) receive(ctx context.Context, env connectors.Env, to connectors.
 
 // subscribe asks for the source's filters, and gives up those that an edit has removed. The answers
 // arrive among the messages.
-func (s *session) subscribe(ctx context.Context) error {
+func (s *session) subscribe(ctx context.Context) (err error) {
 	removed := slices.DeleteFunc(strings.Split(string(s.to.Cursor()), "\x00"), func(filter string) bool {
 		return filter == "" || slices.Contains(s.filters, filter)
 	})
 	if err := s.setCursor(ctx, slices.Concat(s.filters, removed)); err != nil {
 		return err
 	}
-	if err := s.conn.send(subscription(s.filters, retainedIfNew)); err != nil || len(removed) == 0 {
+	if s.ungranted, err = s.conn.subscribe(s.filters, retainedIfNew); err != nil {
 		return err
 	}
-	return s.conn.send(&packets.Unsubscribe{PacketID: 2, Topics: removed, Properties: &packets.Properties{}})
+	for some := range slices.Chunk(removed, filtersPerPacket) {
+		s.unsubscribes++
+		if err := s.conn.send(&packets.Unsubscribe{PacketID: uint16(len(s.ungranted) + s.unsubscribes), Topics: some, Properties: &packets.Properties{}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *session) setCursor(ctx context.Context, filters []string) error {
@@ -125,7 +142,7 @@ func (s *session) store(ctx context.Context, batch []packet) error {
 func (s *session) handle(ctx context.Context, p packets.Packet) error {
 	switch p := p.(type) {
 	case *packets.Suback:
-		if err := checkGrants(s.filters, p); err != nil {
+		if err := s.ungranted.answer(p); err != nil || len(s.ungranted) > 0 {
 			return err
 		}
 		s.health.Outage(nil)
@@ -133,23 +150,38 @@ func (s *session) handle(ctx context.Context, p packets.Packet) error {
 		if i := slices.IndexFunc(p.Reasons, isFailure); i >= 0 {
 			return &connectors.SetupError{Problem: "the broker keeps a filter that was removed from `topics`: " + reason(p.Reasons[i], p.Reason(i)), Fix: "allow the user to unsubscribe"}
 		}
-		return s.setCursor(ctx, s.filters)
+		if s.unsubscribes--; s.unsubscribes == 0 {
+			return s.setCursor(ctx, s.filters)
+		}
 	}
 	return nil
 }
 
 func isFailure(code byte) bool { return code >= 0x80 }
 
-func subscription(filters []string, retained byte) *packets.Subscribe {
-	p := &packets.Subscribe{PacketID: 1, Properties: &packets.Properties{}}
-	for _, filter := range filters {
-		p.Subscriptions = append(p.Subscriptions, packets.SubOptions{Topic: filter, QoS: 1, RetainHandling: retained})
+// requests holds the filters of each SUBSCRIBE that the broker has not answered, by the packet's ID.
+type requests map[uint16][]string
+
+// subscribe sends packets whose IDs count from 1.
+func (c *conn) subscribe(filters []string, retained byte) (requests, error) {
+	sent := requests{}
+	for some := range slices.Chunk(filters, filtersPerPacket) {
+		p := &packets.Subscribe{PacketID: uint16(len(sent) + 1), Properties: &packets.Properties{}}
+		for _, filter := range some {
+			p.Subscriptions = append(p.Subscriptions, packets.SubOptions{Topic: filter, QoS: 1, RetainHandling: retained})
+		}
+		if err := c.send(p); err != nil {
+			return nil, err
+		}
+		sent[p.PacketID] = some
 	}
-	return p
+	return sent, nil
 }
 
-// checkGrants returns a SetupError for each filter that the broker has not granted at QoS 1.
-func checkGrants(filters []string, ack *packets.Suback) (err error) {
+// answer removes a request, and returns a SetupError for each of its filters that the broker has not granted at QoS 1.
+func (r requests) answer(ack *packets.Suback) (err error) {
+	filters := r[ack.PacketID]
+	delete(r, ack.PacketID)
 	if len(ack.Reasons) != len(filters) {
 		return connectors.Transient(fmt.Errorf("the broker has answered %d of %d filters", len(ack.Reasons), len(filters)))
 	}
@@ -181,11 +213,12 @@ func (s *source) check(ctx context.Context, env connectors.Env) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, c.interrupt)()
-	for err = c.send(subscription(filters, retainedNever)); err == nil; {
+	ungranted, err := c.subscribe(filters, retainedNever)
+	for err == nil && len(ungranted) > 0 {
 		var p packet
 		p, err = readPacket(c.in)
 		if ack, ok := p.control.(*packets.Suback); ok && err == nil {
-			return checkGrants(filters, ack)
+			err = ungranted.answer(ack)
 		}
 	}
 	return err
