@@ -146,6 +146,18 @@ func TestAWSIAM(t *testing.T) {
 		withCommand("echo not logged in >&2; exit 3").want(t, 1, "not logged in")
 		withCommand("echo text").want(t, 1, "AccessKeyId")
 	}
+	// A worker in the image could not use a role, because the image has no shell for the command.
+	role := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"AccessKeyId":"AKIDEXAMPLE","SecretAccessKey":"k","Token":"session","Expiration":"2999-01-01T00:00:00Z"}`)
+	}))
+	defer role.Close()
+	for _, name := range []string{"WEB_IDENTITY_TOKEN_FILE", "CONTAINER_CREDENTIALS_RELATIVE_URI", "CONTAINER_AUTHORIZATION_TOKEN", "CONTAINER_AUTHORIZATION_TOKEN_FILE"} {
+		t.Setenv("AWS_"+name, "")
+	}
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", role.URL)
+	do(list+" --aws-role").want(t, 0, "orders")
+	do(list+" --aws-role --credentials-command x").want(t, 2, "--aws-role needs")
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIDEXAMPLE")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "k")
 	t.Setenv("AWS_SESSION_TOKEN", "session")

@@ -1,6 +1,6 @@
 // Package credentials provides the SASL mechanisms whose credentials expire: OAUTHBEARER and
 // AWS_MSK_IAM. It takes them only from where the user says: a file, a token endpoint, the
-// environment or a command. It never asks a cloud's metadata service.
+// environment, a command or a role. Only for a role does it ask a cloud's metadata service.
 package credentials
 
 import (

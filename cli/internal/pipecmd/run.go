@@ -45,7 +45,7 @@ const runFlagGroups = `Common flags: data brokers watch keep-open compare quiet
 Changing a pipeline: rebuild-state drop-state accept-gap moved-offsets
 Workers and performance: worker session-timeout parallelism epoch state-memory
 Console and metrics: admin-listen admin-* sql-listen query-*
-Connecting to --brokers: profile user password-file sasl-mechanism sasl-extensions token-* credentials-command tls tls-ca tls-cert tls-key tls-server-name at-least-once
+Connecting to --brokers: profile user password-file sasl-mechanism sasl-extensions token-* credentials-command aws-role tls tls-ca tls-cert tls-key tls-server-name at-least-once
 Schema registry: registry*
 Built-in log: listen advertise sync config default-partitions no-auto-create offsets-retention compaction-rate tier* max-*
 Security of the built-in log: first-user* authorize super-user allow-if-no-acl tls-client-ca principal-rules sasl-session insecure

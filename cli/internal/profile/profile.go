@@ -31,7 +31,7 @@ type Profile map[string]string
 var (
 	Flags = []string{
 		"brokers", "tls", "tls-ca", "tls-server-name", "tls-cert", "tls-key", "user", "sasl-mechanism", "password-file",
-		"token-file", "token-url", "token-scope", "sasl-extensions", "credentials-command",
+		"token-file", "token-url", "token-scope", "sasl-extensions", "credentials-command", "aws-role",
 		"registry", "registry-password-file", "registry-ca", "registry-cert", "registry-key",
 	}
 	files = []string{"tls-ca", "tls-cert", "tls-key", "password-file", "token-file", "registry-password-file", "registry-ca", "registry-cert", "registry-key"}

@@ -39,6 +39,7 @@ type Security struct {
 	user       string
 	mechanism  string
 	password   PasswordFile
+	awsRole    bool
 	oauth      credentials.OAuth // its Command also serves AWS_MSK_IAM
 }
 
@@ -71,6 +72,7 @@ func (s *Security) AddFlagsWithoutKeyPair(c *cobra.Command) {
 	f.StringVar(&s.oauth.Scope, "token-scope", "", "scopes to request from --token-url, separated by spaces")
 	f.StringVar(&s.oauth.Extensions, "sasl-extensions", "", "OAUTHBEARER extensions (key=value,...)")
 	f.StringVar(&s.oauth.Command, "credentials-command", "", "shell command that prints an OAUTHBEARER token, or AWS_MSK_IAM keys as JSON")
+	f.BoolVar(&s.awsRole, "aws-role", false, "take the AWS_MSK_IAM keys from the role of the pod, container or machine")
 }
 
 // load reads the files that the flags name, and returns options that follow them. They lack the seeds.
@@ -92,7 +94,7 @@ func (s *Security) load(stdin io.Reader, logger *slog.Logger) (o client.ConnectO
 		return sec
 	}
 	o.Security = current()
-	o.RetryLogins = password.Renewable() || s.oauth.File != "" || s.oauth.Command != ""
+	o.RetryLogins = password.Renewable() || s.oauth.File != "" || s.oauth.Command != "" || s.awsRole
 	if password.Renewable() || s.ca != "" || s.Pair != (KeyPair{}) {
 		o.Renew = current
 	}
@@ -102,7 +104,12 @@ func (s *Security) load(stdin io.Reader, logger *slog.Logger) (o client.ConnectO
 		oauth.ClientID, oauth.Secret = s.user, password
 		o.Security.SASL = oauth.Mechanism(logger)
 	case credentials.AWSIAM:
-		if o.Security.SASL, err = credentials.AWS(s.oauth.Command); err != nil {
+		if s.awsRole {
+			o.Security.SASL, err = credentials.AWSRole()
+		} else {
+			o.Security.SASL, err = credentials.AWS(s.oauth.Command)
+		}
+		if err != nil {
 			return o, term.Usage(err)
 		}
 	}
@@ -138,13 +145,15 @@ func (s *Security) checkSASL() error {
 	switch {
 	case mechanism != "" && !slices.Contains(mechanisms, mechanism):
 		return fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(mechanisms, ", "))
+	case s.awsRole && (mechanism != credentials.AWSIAM || oauth.Command != ""):
+		return errors.New("--aws-role needs --sasl-mechanism AWS_MSK_IAM, and no --credentials-command")
 	case mechanism == credentials.OAuthBearer && (s.user != "" || s.password.Path == ""):
 		oauth.ClientID = s.user
 		return oauth.Check()
 	case mechanism != credentials.OAuthBearer && oauth != credentials.OAuth{Command: oauth.Command}:
 		return errors.New("--token-file, --token-url, --token-scope and --sasl-extensions need --sasl-mechanism OAUTHBEARER")
 	case mechanism == credentials.AWSIAM && (s.user != "" || s.password.Path != ""):
-		return errors.New("AWS_MSK_IAM takes its keys from the environment or --credentials-command: leave out --user and --password-file")
+		return errors.New("AWS_MSK_IAM takes its keys from the environment, --aws-role or --credentials-command: leave out --user and --password-file")
 	case mechanism == credentials.AWSIAM:
 		return nil
 	case s.user == "" && (mechanism != "" || s.password.Path != ""):

@@ -88,6 +88,7 @@ workers:
   tolerations: []
   topologySpreadConstraints: []
   priorityClassName: ""
+  serviceAccountName: "" # an existing one
   podAnnotations: {}
   podLabels: {}
   env: []
@@ -104,5 +105,5 @@ kafka:
     clientSecret: "" # a Secret with tls.crt and tls.key, if the brokers ask for a certificate
   sasl:
     user: ""
-    mechanism: SCRAM-SHA-512 # or SCRAM-SHA-256, PLAIN
+    mechanism: SCRAM-SHA-512 # or SCRAM-SHA-256, PLAIN; or AWS_MSK_IAM, with the role of workers.serviceAccountName or of the machine
     passwordSecret: "" # a Secret with the key password

@@ -12,6 +12,8 @@
   {{- fail "without nodes and pipelines there is nothing to run: set workers.pipelines or workers.pipelinesConfigMap" -}}
 {{- else if and (not $kafka.tls.enabled) (or $kafka.tls.caSecret $kafka.tls.clientSecret) -}}
   {{- fail "kafka.tls names a Secret, but is off: set kafka.tls.enabled=true" -}}
+{{- else if and (eq $kafka.sasl.mechanism "AWS_MSK_IAM") (or $kafka.sasl.user $kafka.sasl.passwordSecret (not $kafka.tls.enabled)) -}}
+  {{- fail "AWS_MSK_IAM uses a role, over TLS: remove kafka.sasl.user and kafka.sasl.passwordSecret, and set kafka.tls.enabled=true" -}}
 {{- else if ne (empty $kafka.sasl.user) (empty $kafka.sasl.passwordSecret) -}}
   {{- fail "set both kafka.sasl.user and kafka.sasl.passwordSecret, or neither" -}}
 {{- else if and $kafka.sasl.user (eq $kafka.sasl.mechanism "PLAIN") (not $kafka.tls.enabled) -}}

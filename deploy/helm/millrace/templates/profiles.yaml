@@ -18,7 +18,9 @@
   {{- if $kafka.tls.clientSecret -}}
     {{- $flags = merge $flags (dict "tls-cert" "/run/secrets/millrace/tls.crt" "tls-key" "/run/secrets/millrace/tls.key") -}}
   {{- end -}}
-  {{- if $kafka.sasl.user -}}
+  {{- if eq $kafka.sasl.mechanism "AWS_MSK_IAM" -}}
+    {{- $flags = merge $flags (dict "sasl-mechanism" "AWS_MSK_IAM" "aws-role" "true") -}}
+  {{- else if $kafka.sasl.user -}}
     {{- $flags = merge $flags (dict "user" $kafka.sasl.user "sasl-mechanism" $kafka.sasl.mechanism "password-file" "/run/secrets/millrace/password") -}}
   {{- end -}}
   {{- toPrettyJson $flags -}}
