@@ -64,9 +64,9 @@ func TestManyTablesAreNotOne(t *testing.T) {
 		{sources: "s: {from: shop, schema: {id: int64}}", want: "must name one table"},
 		{sources: "s: {from: [shop.a], schema: {id: int64}}", want: "must name one table"},
 		{sources: "s: {from: s.a, schema: {id: int64}}", want: "must name one table"},
-		{sources: "s: {from: shop.tmp_a, schema: {id: int64}}", want: "leaves out the table tmp_a"},
-		{sources: "s: {from: shop.other.a, schema: {id: int64}}", want: "leaves out the table"},
-		{sources: "s: {from: shop.users, schema: {hash: string}}", want: "leaves out the column users.hash"},
+		{sources: "s: {from: shop.tmp_a, postgres: {changes: inserts}, schema: {id: int64}}", want: "leaves out the table tmp_a"},
+		{sources: "s: {from: shop.other.a, postgres: {changes: inserts}, schema: {id: int64}}", want: "leaves out the table"},
+		{sources: "s: {from: shop.users, postgres: {changes: inserts}, schema: {hash: string}}", want: "leaves out the column users.hash"},
 		{sources: "s: {from: shop.a, schema: {id: int64}, postgres: {table: b}}", want: "cannot set table"},
 		{sources: "s: {from: shop.a}", want: "schema"},
 		{rest: "tests: [{name: a, steps: [{in: {shop: [{id: 1}]}}]}]", want: "a test has no rows for it"},
@@ -84,7 +84,7 @@ sources:
   shop: {postgres: {url: "postgres://db/shop", tables: "*"}}
   t: {from: shop.t, schema: {id: int64, a: int64, b: int64, at: timestamp}, table: id}
   u: {from: shop.u, schema: {id: int64}, table: id}
-  s: {from: shop.s, schema: {id: int64}}
+  s: {from: shop.s, postgres: {changes: inserts}, schema: {id: int64}}
 sinks:
   out: {from: q, stdout: {}}
   rest: {from: u, stdout: {}}

@@ -39,10 +39,13 @@ func NewTap(pipeline string) *Tap {
 }
 
 // Declare replaces the source, and keeps the position. options are those of the verb beside its URL, and keys
-// stand beside the verb. The default table is t.
+// stand beside the verb. The default table is t, and a stream has only inserts by default.
 func (p *Tap) Declare(verb, url, options, keys string) error {
 	if !strings.Contains(options, "table:") {
 		options = "table: t, " + options
+	}
+	if !strings.Contains(keys, "table:") && !strings.Contains(options, "changes:") {
+		options = "changes: inserts, " + options
 	}
 	text := fmt.Sprintf("pipeline: p\nsources:\n  rows: {%s: {url: %q, %s}, %s}\nsinks:\n  out: {from: rows, stdout: {}}\n", verb, url, options, keys)
 	graph, err := dsl.Parse("pipeline.yaml", []byte(text), dsl.Catalog{})

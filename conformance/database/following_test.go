@@ -293,7 +293,7 @@ func TestAStreamIsJoinedWithAMigratedTable(t *testing.T) {
 	c := newCopy(t, postgres, postgres)
 	c.source.must(strings.ReplaceAll(partitions, "@", "t"), "CREATE TABLE clicks (n int PRIMARY KEY, id int NOT NULL)")
 	c.edit("sinks:\n", `  t: {from: shop.t, schema: {id: int64, a: int64|null}, table: id}
-  clicks: {from: shop.clicks, schema: {n: int64, id: int64}}
+  clicks: {from: shop.clicks, postgres: {changes: inserts}, schema: {n: int64, id: int64}}
 operators:
   joined: {from: {left: clicks, right: t}, join: {on: id, keep: left}}
 sinks:

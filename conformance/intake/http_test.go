@@ -242,7 +242,7 @@ func TestPolledStreamKeepsItsETag(t *testing.T) {
 		}
 		fmt.Fprintf(w, "note,n\n\"a,b\",%d\n", n)
 	})
-	w := s.run(copying(`http_poll: {url: "%s", every: 50ms}, format: csv`, server.URL))
+	w := s.run(copying(`http_poll: {url: "%s", every: 50ms, changes: inserts}, format: csv`, server.URL))
 	s.expect(1)
 	w.Kill()
 	unchanged.Store(0)

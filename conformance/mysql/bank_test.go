@@ -12,7 +12,7 @@ import (
 // The stream shows a row that is lost or repeated, which a table would hide.
 const bankPipeline = `pipeline: bank
 sources:
-  history: {mysql: {url: %[1]q, table: history}, schema: {n: int64, branch: int64, expected: int64}}
+  history: {mysql: {url: %[1]q, table: history, changes: inserts}, schema: {n: int64, branch: int64, expected: int64}}
   accounts: {mysql: {url: %[1]q, table: accounts}, schema: {id: string, branch: int64, balance: int64}, table: id}
   branches: {mysql: {url: %[1]q, table: branches}, schema: {branch: int64, total: int64}, table: branch}
 operators:

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/testkit/upgradesteps"
 )
 
 // releasedState has a directory for each release, and a README that describes their files.
@@ -109,7 +110,9 @@ func (r *releasedBank) apply(step int) {
 
 // run starts a worker that reaches the bank at an address. The log records the path of its file, which must not be a developer's.
 func (r *releasedBank) run(program, address string) *rig.Process {
-	pipeline := rig.WriteFile(r.T, "changefeed.yaml", r.read(filepath.Join(r.release, "changefeed.yaml")))
+	text, err := upgradesteps.Apply(r.read(filepath.Join(r.release, "changefeed.yaml")))
+	r.check(err)
+	pipeline := rig.WriteFile(r.T, "changefeed.yaml", text)
 	return rig.Start(r.T, "millrace", func() *exec.Cmd {
 		cmd := exec.Command(program, "run", pipeline, "--data", "data", "--listen", r.brokers, "--admin-listen", "none", "--registry-listen", "none",
 			"--config", "log.retention.check.interval.ms=86400000") // the release's records are past their retention

@@ -111,7 +111,7 @@ func readsTwelveTablesOnOneConnection(db *database) {
 	var sources, sinks, inserts []string
 	for i := range 12 {
 		db.must(fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY); INSERT t%[1]d VALUES (%[1]d)", i))
-		sources = append(sources, fmt.Sprintf(`t%d: {mysql: {url: "${MYSQL_URL}", table: t%[1]d}, schema: {id: int64}, record: {gtid: gtid}}`, i))
+		sources = append(sources, fmt.Sprintf(`t%d: {mysql: {url: "${MYSQL_URL}", table: t%[1]d, changes: inserts}, schema: {id: int64}, record: {gtid: gtid}}`, i))
 		sinks = append(sinks, fmt.Sprintf("out%d: {from: t%[1]d, stdout: {}, format: json}", i))
 		inserts = append(inserts, fmt.Sprintf("INSERT t%d VALUES (%d)", i, 100+i))
 	}
@@ -179,7 +179,7 @@ func followsRemedies(db *database) {
 	db.stop(follow(db.expectEnd(db.run(pipeline, data), "--rebuild-state t")...))
 
 	db.must("CREATE TABLE seen (id int); INSERT t VALUES (1, 1, 1)")
-	edit("sinks:\n", `  ids: {mysql: {url: "${MYSQL_URL}", table: t}, schema: {id: int64}}
+	edit("sinks:\n", `  ids: {mysql: {url: "${MYSQL_URL}", table: t, changes: inserts}, schema: {id: int64}}
 sinks:
   seen: {from: ids, mysql: {url: "${MYSQL_URL}", table: seen}}
 `)

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,7 @@ type database struct {
 	version int
 	name    string // also its pipeline's
 	user    string
+	proxy   string // the port through which connections go, if not the server's
 }
 
 var databases atomic.Int64
@@ -61,7 +63,7 @@ func (db *database) another(t *testing.T) *database {
 }
 
 func (db *database) urlOf(user string) string {
-	return "postgres://" + user + "@127.0.0.1:" + db.server.Port + "/" + db.name
+	return "postgres://" + user + "@127.0.0.1:" + cmp.Or(db.proxy, db.server.Port) + "/" + db.name
 }
 
 func (db *database) slot() string { return "millrace_" + db.name + "_rows" }

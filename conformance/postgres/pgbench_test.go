@@ -16,7 +16,7 @@ import (
 const pgbenchPipeline = `pipeline: pgbench
 options: {workers: 2}
 sources:
-  history: {postgres: {url: %[1]q, table: pgbench_history}, schema: {bid: int64, n: int64, delta: int64}}
+  history: {postgres: {url: %[1]q, table: pgbench_history, changes: inserts}, schema: {bid: int64, n: int64, delta: int64}}
   accounts: {postgres: {url: %[1]q, table: pgbench_accounts}, schema: {aid: int64, bid: int64, abalance: int64}, table: aid}
   tellers: {postgres: {url: %[1]q, table: pgbench_tellers}, schema: {tid: int64, bid: int64, tbalance: int64}, table: tid}
   branches: {postgres: {url: %[1]q, table: pgbench_branches}, schema: {bid: int64, bbalance: int64}, table: bid}

@@ -29,7 +29,7 @@ func TestSource(t *testing.T) {
 		"describe": describes, "rights": needsFewRights, "truncate in snapshot": truncatesDuringASnapshot,
 		"temporary snapshot": resumesATemporarySnapshot, "rewrite": retriesAfterARewrite,
 		"new partition": followsANewPartition, "unique index": readsByAUniqueIndex, "no key": resumesWithoutAKey, "no key, changed": noticesChangesWithoutAKey,
-		"SQL_ASCII": readsSQLASCII, "padding": keepsOldPadding,
+		"SQL_ASCII": readsSQLASCII, "padding": keepsOldPadding, "proxy": readsThroughAProxy,
 	}
 	for _, group := range []map[string]func(*testing.T, *database){snapshotTests(), gapTests(), faultTests(), changefeedTests, migrationTests()} {
 		maps.Copy(tests, group)
@@ -187,12 +187,6 @@ func readsPartitions(t *testing.T, db *database) {
 		create table high (n int, id int primary key); alter table t attach partition high for values from (10) to (20); insert into t values (11, 1), (1, 1)`)
 	p := db.tap("", plainTable)
 	p.expect("snapshot 1|1", "snapshot 11|1")
-	for options, warns := range map[string]bool{"": true, "changes: inserts": false} {
-		stream := db.tap("slot: other_"+db.name+", "+options, plainStream)
-		if err := stream.check(); err != nil || stream.Says("moves to another partition")() != warns {
-			t.Errorf("%q: %v; reported: %s", options, err, stream.Reported())
-		}
-	}
 	db.must("update t set id = 12 where id = 1", "update high set n = 2 where id = 11")
 	p.expect("delete 1|(null)", "insert 12|1", "update 11|2")
 	db.must("truncate high")

@@ -53,7 +53,7 @@ sources:
     schema: {id: string, branch: int64, balance: int64}
     table: {key: id}
   payments:
-    postgres: {url: %[1]q, table: payments}
+    postgres: {url: %[1]q, table: payments, changes: inserts}
     schema: {id: int64}
 operators:
   branches: {from: accounts, aggregate: {by: [branch], compute: {accounts: count(), balance: sum(balance)}}}
@@ -196,7 +196,7 @@ func showsErrorRows(t *testing.T, db *database) {
 	db.must("create table t (id int primary key, n numeric); insert into t values (1, 'NaN')")
 	worker := db.runAlone(rig.WriteFile(t, "pipeline.yaml", `pipeline: errors
 sources:
-  rows: {postgres: {url: "${PG_URL}", table: t}, schema: {id: int64, n: int64}}
+  rows: {postgres: {url: "${PG_URL}", table: t, changes: inserts}, schema: {id: int64, n: int64}}
 operators:
   shares: {from: rows, map: {share: 7770 % n}}
 sinks:

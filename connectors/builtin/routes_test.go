@@ -40,7 +40,7 @@ var routes = []route{
 	{name: "stdout", sink: func(_ *trial, subject string) string { return fmt.Sprintf(`stdout: "%s>"`, subject) }, source: printed},
 	{name: "http_server", sink: webhook(8), source: listener, forward: post},
 	{name: "http_poll", sink: webhook(8), source: func(tr *trial, subject string) string {
-		return fmt.Sprintf(`http_poll: {url: "%s/pages/%s/0", every: 1h}`, tr.web.URL, subject)
+		return fmt.Sprintf(`http_poll: {url: "%s/pages/%s/0", every: 1h, changes: inserts}`, tr.web.URL, subject)
 	}},
 	{name: "sse", formats: []string{"json"}, sink: webhook(1), source: func(tr *trial, subject string) string {
 		return fmt.Sprintf(`sse: "%s/events/%s"`, tr.web.URL, subject)

@@ -94,7 +94,7 @@ func TestConnectorsFollowARenewedSecret(t *testing.T) {
 	const source, sink = "sources: {in: {%s, schema: {n: int64}}}\nsinks: {out: {from: in, stdout: {}}}", "sources: {in: {topic: in, schema: {n: int64}}}\nsinks: {out: {from: in, %s}}"
 	const store = `endpoint: "http://HOST", region: test, access_key: "${S}", secret_key: secret`
 	for keys, form := range map[string]string{
-		`http_poll: {url: "http://HOST/?key=${S}"}`:                                                                          source,
+		`http_poll: {url: "http://HOST/?key=${S}", changes: inserts}`:                                                        source,
 		`sse: {url: "http://HOST/", headers: {Authorization: "Bearer ${S}"}}`:                                                source,
 		`mqtt: {url: "mqtt://u:${S}@HOST", topics: [a]}`:                                                                     source,
 		`postgres: {url: "postgres://u:${S}@HOST/db?sslmode=disable", table: t}`:                                             sink,

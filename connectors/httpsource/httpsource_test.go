@@ -97,6 +97,8 @@ func TestPlanRefuses(t *testing.T) {
 		`sse: {url: "http://127.0.0.1", headers: {"A b": hunter2}}`:              "does not allow",
 		`http_poll: {url: "http://127.0.0.1", rows: a..b}`:                       "must name a member",
 		`http_poll: {url: "http://127.0.0.1", rows: a}, format: csv`:             "JSON object",
+		`http_poll: "http://127.0.0.1"`:                                          "counts once or each time", // each poll counted all its rows again
+		`http_poll: {url: "http://127.0.0.1", changes: inserts}, table: n`:       "each poll replaces",
 		`http_poll: {url: "http://127.0.0.1", keep: 1d}, table: n`:               "has no intake",
 		`http_poll: "http://127.0.0.1", format: debezium, table: n`:              "holds changes",
 		`http_poll: "http://127.0.0.1", format: {json: {rows: items}}, table: n`: "not in its format",

@@ -42,6 +42,7 @@ var pollSpec = &connectors.SourceSpec{
 	Fields: slices.Concat(remoteFields, []spec.Field{
 		{Name: "every", Type: spec.Duration, Default: "1m", Min: "10ms", Doc: "the time from the start of one poll to the next"},
 		{Name: "rows", Type: spec.String, Example: "data.items", Doc: "the member of a JSON page that lists the rows; `data.items` is a member of a member"},
+		{Name: "changes", Type: spec.Enum, Values: []string{"inserts"}, Doc: "required without the key `table`: every row of every poll is a new row"},
 		{Name: "timeout", Type: spec.Duration, Default: "1m", Min: "100ms", Doc: "how long one page may take"},
 		{Name: "max_size", Type: spec.Size, Default: "64MiB", Min: "1KiB", Doc: "the most that all pages of a poll may hold together"},
 	}, connectors.IntakeFields),
@@ -92,6 +93,11 @@ func planPoll(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
 	}
 	if in.Table {
 		return p.planTable(in)
+	}
+	if !cfg.Get("changes").Set {
+		e := spec.Errorf(cfg.Pos, "missing-key", "the source does not state whether a row that several polls return counts once or each time")
+		e.Hint = "if each poll returns the present rows, add `table: {key: COLUMN}` beside http_poll; if all its rows are new, add `changes: inserts` in http_poll"
+		return nil, e
 	}
 	return topic.PlanIntake(in, connectors.SourcePlan{
 		Intake: &connectors.IntakePlan{Receive: p.receive}, Check: p.check,

@@ -48,14 +48,14 @@ func TestPollConformance(t *testing.T) {
 				w.WriteHeader(http.StatusNotModified)
 			}
 		})
-		return planOf(t, `http_poll: {url: "%s", every: 10ms}, `+numbers, url).Intake, h.add
+		return planOf(t, `http_poll: {changes: inserts, url: "%s", every: 10ms}, `+numbers, url).Intake, h.add
 	}})
 }
 
 func TestPollSendsTheETagOfASinglePage(t *testing.T) {
 	for want, h := range map[string]http.HandlerFunc{`"1"`: page(`{"n":1}`, "ETag", `"1"`), "": pages(page(`{"n":1}`, "ETag", `"1"`), page(`[]`, "ETag", `"1"`))} {
 		sent := &history{}
-		plan := planOf(t, `http_poll: {url: "%s", every: 1h, headers: {X-Key: k}}, `+numbers, serveURL(t, func(w http.ResponseWriter, r *http.Request) {
+		plan := planOf(t, `http_poll: {changes: inserts, url: "%s", every: 1h, headers: {X-Key: k}}, `+numbers, serveURL(t, func(w http.ResponseWriter, r *http.Request) {
 			sent.add(r.Header.Get("X-Key") + r.Header.Get("If-None-Match"))
 			h(w, r)
 		}))
@@ -108,7 +108,7 @@ func TestAnETagBelongsToItsRequest(t *testing.T) {
 	})
 	box := connectortest.NewInbox()
 	for i, options := range []string{`url: "%s/1"`, `url: "%s/2"`, `url: "%s/2", headers: {X-Shop: "3"}`} {
-		r := box.Start(t, planOf(t, `http_poll: {`+options+`, every: 10ms}, `+numbers, url).Intake, connectors.Env{})
+		r := box.Start(t, planOf(t, `http_poll: {changes: inserts, `+options+`, every: 10ms}, `+numbers, url).Intake, connectors.Env{})
 		r.Await(i + 1)
 		if i == 0 {
 			rechecked := served.Load() + recheckEvery + 1
@@ -132,7 +132,7 @@ func TestPollWrongSetup(t *testing.T) {
 		"raise `max_size`":   pages(page(one+strings.Repeat(" ", 600)), page(one+strings.Repeat(" ", 600))),
 	} {
 		box := connectortest.NewInbox()
-		plan := planOf(t, `http_poll: {url: "%s", rows: data.items, max_size: 1KiB}, `+numbers, serveURL(t, h))
+		plan := planOf(t, `http_poll: {changes: inserts, url: "%s", rows: data.items, max_size: 1KiB}, `+numbers, serveURL(t, h))
 		if wantSetupError(t, box.Start(t, plan.Intake, connectors.Env{}).Wait(), want); len(box.Values()) > 0 {
 			t.Errorf("%s: stored %q", want, box.Values())
 		}

@@ -17,6 +17,11 @@ import (
 const tableSplit = "table"
 
 func (p *poller) planTable(in connectors.SourceInput) (*connectors.SourcePlan, error) {
+	if v := in.Config.Get("changes"); v.Set {
+		e := spec.Errorf(v.Pos, "conflict", "changes applies to a stream, but the source is a table, which each poll replaces")
+		e.Hint = "remove changes, or the key table beside http_poll"
+		return nil, e
+	}
 	for _, f := range connectors.IntakeFields {
 		if v := in.Config.Get(f.Name); v.Set {
 			return nil, spec.Errorf(v.Pos, "unknown-key", "%s applies only to a stream: a polled table has no intake", f.Name)

@@ -90,6 +90,7 @@ func declare(d *connectors.Description, t *mysqlconn.Table) (err error) {
 		note("Zero dates, the default of %s, are read as null.", strings.Join(zeroDates, ", "))
 	}
 	if d.Key == nil {
+		d.Options = append(d.Options, connectors.Option{Name: "changes", Value: "inserts"})
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
 	} else if len(t.Cascades) > 0 {
 		note("The foreign key %s cascades. Only MySQL 9.6 and later log what that changes; on other servers, the source becomes doubtful when it acts.", t.Cascades[0])

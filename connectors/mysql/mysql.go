@@ -70,7 +70,7 @@ func planSource(in connectors.SourceInput) (_ *connectors.SourcePlan, err error)
 	if c.Declaration, err = capture.Declare("mysql", in); err != nil {
 		return nil, err
 	}
-	rowOptions := []string{"changes", "zone"}
+	rowOptions := c.RowOptions()
 	if c.nullZeroDates = in.Config.Get("zero_dates").Text == asNull; c.nullZeroDates { // other files keep their fingerprints
 		rowOptions = append(rowOptions, "zero_dates")
 	}

@@ -15,6 +15,7 @@ func TestWrongDeclarations(t *testing.T) {
 		{"mysql: {url: 'postgres://u:hunter2@127.0.0.1/db', table: t}" + schema, "must be mysql://"},
 		{"mysql: {url: 'mysql://u:hunter2@127.0.0.1', table: t}" + schema, "names no database"},
 		{verb + "t}", "needs a schema"},
+		{verb + "t}" + schema, "an update or a delete"}, // those were ignored without a word
 		{verb + "a.b.c}" + schema, "want table or database.table"},
 		{verb + "t, swaps: yes}" + schema, "follow"},
 		{verb + "t, changes: all}, table: id" + schema, "follows every change"},

@@ -14,7 +14,7 @@ const lockNotAvailable = "55P03"
 
 // beginSQL sets everything for one transaction only, since a pooler may give the next one another session.
 // The table's lock keeps its columns as they are until the commit.
-const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED;
+const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; ` + pg.RepeatedSettings + `;
 SET LOCAL application_name = %s; SET LOCAL lock_timeout = '2s'; SET LOCAL row_security = off; SET CONSTRAINTS ALL IMMEDIATE;
 SELECT pg_catalog.set_config('synchronous_commit', 'on', true) WHERE pg_catalog.current_setting('synchronous_commit') = 'off';
 LOCK TABLE ONLY %s IN ROW EXCLUSIVE MODE`

@@ -126,7 +126,7 @@ func (d *database) fillCatalog(ctx context.Context, conn *pg.Conn, c *catalog) (
 	if err != nil {
 		return err
 	}
-	if err := conn.Run(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"); err != nil {
+	if err := conn.Run(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; "+pg.LocalSettings); err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, conn.Run(ctx, "ROLLBACK")) }()

@@ -41,7 +41,6 @@ func (c *config) checkNow(ctx context.Context, env connectors.Env) error {
 	}
 	if faults == nil {
 		c.warnOfPartitions(env, f, nil)
-		c.warnOfMoves(env, f)
 	}
 	err = c.checkReplication(ctx, env, f, faults)
 	if faults != nil && f.Refusal != "" && c.publication == "" && f.isPublished() && f.publication.Rest {

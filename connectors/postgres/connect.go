@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -9,10 +10,17 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
-// sessionSettings fix the text of values, and turn off the time-outs that would end a long snapshot. To compile the
-// queries of the catalog would take longer than to run them.
-var sessionSettings = strings.ReplaceAll(pg.LocalSettings, "SET LOCAL", "SET") + `; SELECT pg_catalog.set_config(name, '0', false)
+// liftLimits turns off the time-outs that would end a long snapshot, for the session or (%t) for the transaction.
+// To compile the queries of the catalog would take longer than to run them.
+const liftLimits = `; SELECT pg_catalog.set_config(name, '0', %t)
 FROM pg_catalog.pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout', 'jit')`
+
+var (
+	// sessionSettings fix the text of values, and lift the limits.
+	sessionSettings = strings.ReplaceAll(pg.LocalSettings, "SET LOCAL", "SET") + fmt.Sprintf(liftLimits, false)
+	// transactionSettings repeat them, since a pooler can give each transaction another session.
+	transactionSettings = pg.LocalSettings + fmt.Sprintf(liftLimits, true)
+)
 
 // shortLockTimeout precedes each statement for which the application could wait while that itself waits for a lock.
 // It is well below the default deadlock_timeout, after which the server might end the application's statement.

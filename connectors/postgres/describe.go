@@ -86,6 +86,7 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 	c.Key = d.Key
 	c.Snapshot = true
 	if d.Key == nil {
+		d.Options = append(d.Options, connectors.Option{Name: "changes", Value: "inserts"})
 		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
 		return d, nil
 	}
@@ -98,7 +99,7 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 	}
 	if len(f.Virtual) > 0 && slices.ContainsFunc(f.Relations, func(m relation) bool { return m.Full }) {
 		note("This file does not run yet: with REPLICA IDENTITY FULL and the virtual column %s, publishing the table would make its updates fail. "+
-			"Make the column STORED, or remove the source's key to read only new rows.", f.Virtual[0])
+			"Make the column STORED, or replace the source's key with changes: inserts to read only new rows.", f.Virtual[0])
 	}
 	return d, nil
 }

@@ -73,15 +73,6 @@ func (c *config) warnOfPartitions(env connectors.Env, f *facts, known []relation
 	}
 }
 
-// warnOfMoves warns that a stream of new rows can have a row twice. The server sends a move as a delete and an insert, exactly as
-// if the application had made those, so dropping such an insert could lose a new row.
-func (c *config) warnOfMoves(env connectors.Env, f *facts) {
-	if c.Mode == capture.InsertsOnly && !c.statesChanges && f.table != nil && f.table.Kind == 'p' {
-		capture.Warn(env, "%v is partitioned, and a row that an update moves to another partition arrives as a new row again; "+
-			"if that can happen, read it as a table or follow it with dedup, and otherwise set changes: inserts", c.Table)
-	}
-}
-
 func (m *member) warnOfLostPartitions(f *facts, before []relation) {
 	if m.Mode == capture.InsertsOnly || m.rereads() || f.table.Kind != 'p' {
 		return

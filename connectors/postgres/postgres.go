@@ -46,12 +46,11 @@ type config struct {
 	capture.Declaration
 	selection *copysource.Selection // in place of that and Table, for a source of many tables
 
-	separate      bool // see separateVersion
-	statesChanges bool // the option changes is set
-	only          bool // the user accepts that inheriting tables are not read
-	waiveToast    bool
-	slot          string // "" for the default
-	publication   string // "" for one of our own
+	separate    bool // see separateVersion
+	only        bool // the user accepts that inheriting tables are not read
+	waiveToast  bool
+	slot        string // "" for the default
+	publication string // "" for one of our own
 
 	warnedOfStandby *atomic.Bool // by the check or a session
 }
@@ -76,7 +75,7 @@ func (c *config) plan() *connectors.SourcePlan {
 	}
 	return &connectors.SourcePlan{
 		Schema: c.Schema, Changes: c.Mode == capture.AsTable, ReplaysAhead: c.Replayable(), Check: c.check,
-		RowOptions: []string{"changes", "toast", "zone"}, Outdated: c.outdated, Origin: c.origin(),
+		RowOptions: c.RowOptions("toast"), Outdated: c.outdated, Origin: c.origin(),
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			s := c.newSource(env, want)
@@ -113,7 +112,7 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 	}
 	get := in.Config.Get
 	c := &config{Target: target, Declaration: declared, selection: selection, separate: in.Separate && selection == nil, only: get("only").Bool,
-		statesChanges: get("changes").Set, waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text,
+		waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text,
 		warnedOfStandby: new(atomic.Bool)}
 	switch {
 	case c.slot != "" && !slotPattern.MatchString(c.slot):

@@ -21,9 +21,10 @@ func TestWrongDeclarations(t *testing.T) {
 	const verb, schema = "postgres: {url: 'postgres://u:hunter2@127.0.0.1/db', table: ", ", schema: {id: int64}"
 	for source, want := range map[string]string{
 		"postgres: {url: 'mysql://u:hunter2@127.0.0.1', table: t}" + schema: "must begin with postgres://",
-		verb + "t}":                                             "needs a schema",
-		verb + "a.b.c}" + schema:                                "want table or schema.table",
-		verb + "t, slot: My-Slot}" + schema:                     "lower-case",
+		verb + "t}":              "needs a schema",
+		verb + "t}" + schema:     "an update or a delete", // those were ignored without a word
+		verb + "a.b.c}" + schema: "want table or schema.table",
+		verb + "t, changes: inserts, slot: My-Slot}" + schema:   "lower-case",
 		verb + "t, changes: all}, table: {key: id}" + schema:    "follows every change",
 		verb + "t}, table: {key: k}, record: {k: lsn}" + schema: `key column "k"`,
 	} {
@@ -91,7 +92,7 @@ func TestAnOutageIsReportedAndKeepsThePosition(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	g, err := parse("postgres: {url: 'postgres://u:hunter2@" + listener.Addr().String() + "/db', table: t}, schema: {id: int64}")
+	g, err := parse("postgres: {url: 'postgres://u:hunter2@" + listener.Addr().String() + "/db', table: t, changes: inserts}, schema: {id: int64}")
 	if err != nil {
 		t.Fatal(err)
 	}

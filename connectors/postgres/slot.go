@@ -122,7 +122,11 @@ func listProcesses(ctx context.Context, conn *pg.Conn, query, argument string) s
 
 // awaitLocks runs the command that creates a slot, and names the transactions that it waits for. It holds up nobody.
 func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, command func() error) error {
-	pid, done := fmt.Sprint(conn.PID()), make(chan error)
+	process, err := conn.Row(ctx, "SELECT pg_backend_pid()") // the handshake's can be a proxy's
+	if err != nil {
+		return err
+	}
+	pid, done := process[0], make(chan error)
 	go func() { done <- command() }()
 	for told := ""; ; {
 		select {

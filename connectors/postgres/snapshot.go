@@ -18,12 +18,12 @@ func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err e
 	}
 	s.snapshotAt = at
 	now, err := s.snapshot.Row(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET TRANSACTION SNAPSHOT "+pg.Literal(name)+"; "+
-		shortLockTimeout+"; SAVEPOINT unlocked; SELECT (extract(epoch FROM now()) * 1000000)::bigint")
+		transactionSettings+"; "+shortLockTimeout+"; SAVEPOINT unlocked; SELECT (extract(epoch FROM now()) * 1000000)::bigint, pg_backend_pid()")
 	if err != nil {
 		return err
 	}
 	s.snapshotTime = pg.Int(now[0])
-	s.guardSnapshot(ctx)
+	s.guardSnapshot(ctx, now[1])
 	return nil
 }
 

@@ -25,9 +25,9 @@ FROM pg_class c WHERE oid = ANY (ARRAY(TABLE tree))`
 // table, which waits for older snapshots. It leaves out row locks, since pg_blocking_pids is costly.
 const waitersQuery = `SELECT FROM pg_locks WHERE CASE WHEN NOT granted AND locktype IN ('relation', 'virtualxid') THEN $1::int = ANY (pg_blocking_pids(pid)) END LIMIT 1`
 
-// guardSnapshot ends the session if its snapshot blocks another.
-func (s *session) guardSnapshot(ctx context.Context) {
-	pid := fmt.Sprint(s.snapshot.PID())
+// guardSnapshot ends the session if its snapshot blocks another. The process ID must come from a query, since
+// a proxy puts one of its own into the handshake.
+func (s *session) guardSnapshot(ctx context.Context, pid string) {
 	connect := func(ctx context.Context) (*pg.Conn, error) { return s.connect(ctx, false) }
 	s.stopGuard = capture.Guard(ctx, s.fail, connect, func(ctx context.Context, conn *pg.Conn) error {
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)

@@ -23,6 +23,9 @@ type database struct {
 
 // reading returns a pipeline that decodes every column of some tables, and prints the rows with the ids 0 and last.
 func (db *database) reading(tables []string, last int, options, sourceKeys string) string {
+	if sourceKeys == "" {
+		options = "changes: inserts, " + options
+	}
 	var sources, operators, sinks strings.Builder
 	for _, t := range tables {
 		fmt.Fprintf(&sources, "  %s: {%s: {url: '${DATABASE_URL}', table: millrace_bench.%s, %s}, %s, %s}\n", t, db.verb, t, options, schema, sourceKeys)

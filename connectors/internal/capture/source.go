@@ -30,8 +30,8 @@ const (
 func Fields(verb string, more ...spec.Field) []spec.Field {
 	return append([]spec.Field{
 		{Name: "snapshot", Type: spec.Boolean, Default: "true", Doc: "whether the rows that the table has at the first start are read too"},
-		{Name: "changes", Type: spec.Enum, Values: []string{"inserts", "all"}, Default: "inserts",
-			Doc: "what a source without the key `table` beside `" + verb + "` emits: only new rows, or also a row for each update and delete"},
+		{Name: "changes", Type: spec.Enum, Values: []string{"inserts", "all"},
+			Doc: "required without the key `table` beside `" + verb + "`: the stream has only new rows, or also a row for each update and delete"},
 	}, more...)
 }
 
@@ -62,6 +62,11 @@ func Declare(verb string, in connectors.SourceInput) (Declaration, error) {
 		return d, e
 	case in.Table:
 		d.Mode = AsTable
+	case !changes.Set:
+		e := spec.Errorf(in.Config.Pos, "missing-key", "the source does not state what an update or a delete in the database means")
+		e.Hint = fmt.Sprintf("to follow them, add `table: {key: COLUMN}` beside %s; to ignore them and read only new rows, add `changes: inserts` "+
+			"in %[1]s; for a row for each change, add `changes: all` there", verb)
+		return d, e
 	case changes.Text == "all":
 		d.Mode = AllChanges
 	}
@@ -73,6 +78,15 @@ func Declare(verb string, in connectors.SourceInput) (Declaration, error) {
 		d.Key = append(d.Key, ColumnName(in.Schema.Columns[i]))
 	}
 	return d, nil
+}
+
+// RowOptions returns connectors.SourcePlan.RowOptions, including more. It leaves out `changes: inserts`, which earlier
+// releases supplied, so that stating it keeps their state.
+func (d *Declaration) RowOptions(more ...string) []string {
+	if d.Mode == AllChanges {
+		more = append(more, "changes")
+	}
+	return append(more, "zone")
 }
 
 // Replayable reports whether the source's rows are all of the table's, so that a snapshot can replace them.

@@ -3,6 +3,7 @@ package pg
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"strings"
@@ -39,7 +40,12 @@ func Classify(err error) error {
 		err = lastAttempt(connect.Unwrap())
 	}
 	if strings.Contains(err.Error(), "server refused TLS") { // pgconn has no type for it
-		return &connectors.SetupError{Problem: "the server does not offer TLS", Fix: "set ssl = on in postgresql.conf, or remove tls and sslmode"}
+		return &connectors.SetupError{Problem: "the server does not offer TLS",
+			Fix: "set ssl = on in postgresql.conf; or, to send passwords and rows in clear text, give the url sslmode=disable, and no tls"}
+	}
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return &connectors.SetupError{Problem: err.Error(),
+			Fix: netconf.UntrustedFix + "; without tls, the url's sslrootcert=FILE names the authority, and sslmode=require encrypts without verifying"}
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("the server has closed the connection")

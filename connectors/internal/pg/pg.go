@@ -7,7 +7,10 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/url"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,9 +22,12 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// LocalSettings fixes, for one transaction, the settings that a connection pooler refuses at startup.
+// RepeatedSettings repeats startup settings for one transaction, since a proxy can drop them, as Neon's does.
+const RepeatedSettings = "SET LOCAL timezone = 'UTC'; SET LOCAL datestyle = ISO; SET LOCAL standard_conforming_strings = on"
+
+// LocalSettings adds the settings that a connection pooler refuses at startup.
 // With row_security off, a policy that would hide rows is an error.
-const LocalSettings = "SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3; SET LOCAL intervalstyle = postgres; SET LOCAL row_security = off"
+const LocalSettings = RepeatedSettings + "; SET LOCAL bytea_output = hex; SET LOCAL extra_float_digits = 3; SET LOCAL intervalstyle = postgres; SET LOCAL row_security = off"
 
 // startupSettings fix the text of values and literals. PgBouncer tracks all of them.
 var startupSettings = map[string]string{
@@ -107,7 +113,7 @@ func (t Target) Connect(ctx context.Context, s Session) (*Conn, error) {
 }
 
 func (t Target) config(s Session) (*pgconn.Config, error) {
-	config, err := pgconn.ParseConfig(withoutPassfile(cmp.Or(t.renewed.Get(), t.URL)))
+	config, err := parseURL(cmp.Or(t.renewed.Get(), t.URL))
 	if err != nil { // its text quotes the URL
 		return nil, &connectors.SetupError{Problem: "the url is not valid, or names a file that cannot be read",
 			Fix: "write it as postgres://user:password@host:5432/database, with special characters percent-encoded"}
@@ -126,15 +132,37 @@ func (t Target) config(s Session) (*pgconn.Config, error) {
 	return config, err
 }
 
-// withoutPassfile turns off ~/.pgpass, with which a pipeline would work for one account only. A passfile
-// in the URL comes later, and wins.
-func withoutPassfile(url string) string {
-	host := strings.Index(url, "//") + 2
-	if i := strings.IndexAny(url[host:], "@/"); i >= 0 {
+// parseURL changes two of libpq's defaults. It reads no ~/.pgpass, with which a pipeline would work for one account
+// only; a passfile in the URL comes later, and wins. And without an sslmode, another machine must prove its name.
+func parseURL(text string) (*pgconn.Config, error) {
+	host := strings.Index(text, "//") + 2
+	if i := strings.IndexAny(text[host:], "@/"); i >= 0 {
 		host += i
 	}
-	path, query, _ := strings.Cut(url[host:], "?")
-	return strings.TrimSuffix(url[:host]+path+"?passfile=&"+query, "&")
+	path, query, _ := strings.Cut(text[host:], "?")
+	text = strings.TrimSuffix(text[:host]+path+"?passfile=&"+query, "&")
+	config, err := pgconn.ParseConfig(text)
+	if err != nil || statesSSLMode(query) || staysOnMachine(config) {
+		return config, err
+	}
+	return pgconn.ParseConfig(text + "&sslmode=verify-full")
+}
+
+func statesSSLMode(query string) bool {
+	parameters, _ := url.ParseQuery(query) // one that cannot be read is not stated
+	if modes := parameters["sslmode"]; modes != nil {
+		return modes[len(modes)-1] != ""
+	}
+	return os.Getenv("PGSSLMODE") != ""
+}
+
+// staysOnMachine reports whether all hosts are loopback addresses or Unix sockets.
+func staysOnMachine(config *pgconn.Config) bool {
+	remote := func(to *pgconn.FallbackConfig) bool {
+		network, _ := pgconn.NetworkAddress(to.Host, to.Port)
+		return network != "unix" && !netconf.IsLoopback(to.Host)
+	}
+	return !remote(&pgconn.FallbackConfig{Host: config.Host}) && !slices.ContainsFunc(config.Fallbacks, remote)
 }
 
 // requireTLS makes every host of the URL verify its certificate, whatever sslmode says.

@@ -58,6 +58,32 @@ func TestATLSBlockLeavesNoPlainFallback(t *testing.T) {
 	}
 }
 
+// With a remote host and no sslmode, the password and the rows travelled in clear text if the server offered no TLS.
+func TestAnotherMachineIsVerifiedUnlessAModeIsStated(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("PGHOST", "db.test")
+	for _, c := range []struct {
+		url, variable string
+		verified      bool
+	}{
+		{"u@db.test/db", "", true}, {"/db", "", true}, {"u@localhost,db.test/db", "", true}, {"u@localhost/db?host=db.test", "", true},
+		{"u:a?sslmode=disable&@db.test/db", "", true}, {"u@db.test/db?sslmode=", "prefer", true}, {"u@db.test/db?sslnegotiation=direct", "", true},
+		{"u@db.test/db?sslmode=prefer", "", false}, {"u@db.test/db?sslmode=require", "", false}, {"u@db.test/db", "disable", false},
+		{"u@localhost/db", "", false}, {"u@[::1],127.0.0.1/db", "", false}, {"/db?host=/run/postgresql", "", false},
+	} {
+		t.Setenv("PGSSLMODE", c.variable)
+		config, err := Target{URL: "postgres://" + c.url}.config(Session{})
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		for _, to := range append(config.Fallbacks, &pgconn.FallbackConfig{Host: config.Host, TLSConfig: config.TLSConfig}) {
+			if got := to.TLSConfig != nil && !to.TLSConfig.InsecureSkipVerify && to.TLSConfig.ServerName == to.Host; got != c.verified {
+				t.Errorf("%+v: %s is verified: %t", c, to.Host, got)
+			}
+		}
+	}
+}
+
 func TestABadURLIsNotShown(t *testing.T) {
 	_, err := Target{URL: "postgres://u:hunter2@127.0.0.1:port/db"}.Connect(t.Context(), Session{})
 	if _, ok := errors.AsType[*connectors.SetupError](err); !ok || strings.Contains(err.Error(), "127.0.0.1") {

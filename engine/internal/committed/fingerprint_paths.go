@@ -233,8 +233,7 @@ func (c *Epoch) HadWholeTable(n *dsl.Node, input int, source *dsl.Node, last *Re
 
 // SameFormat reports whether an operator's state was built from a source as it is read now.
 func (c *Epoch) SameFormat(n, source *dsl.Node, last *Record) bool {
-	now := digest(func(w io.Writer) { describeFormat(w, source, dsl.Legacy{}) })
-	return last.Fingerprints != nil && last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)] == now
+	return last.Fingerprints != nil && isFormatOf(source, last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)])
 }
 
 // SameStream reports whether all rows that an operator.Lister stores of a stream input came by the path that they would

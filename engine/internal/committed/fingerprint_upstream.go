@@ -102,16 +102,25 @@ func (c *Epoch) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 	return formats
 }
 
-func describeFormat(w io.Writer, source *dsl.Node, rules dsl.Legacy) {
+// isFormatOf reports whether a recorded hash is that of a source's format. Releases up to v0.3.0 supplied a database's
+// `changes: inserts`, and hashed it only if the file stated it, so both hashes mean that.
+func isFormatOf(source *dsl.Node, recorded string) bool {
+	hash := func(options ...string) string {
+		return digest(func(w io.Writer) { describeFormat(w, source, dsl.Legacy{}, options...) })
+	}
+	return recorded == hash() || source.Config.Values["changes"].Text == "inserts" && recorded == hash("changes")
+}
+
+func describeFormat(w io.Writer, source *dsl.Node, rules dsl.Legacy, moreOptions ...string) {
 	fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(rules))
 	describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
-	describeConfig(w, rowOptions(source), nil)
+	describeConfig(w, rowOptions(source, moreOptions), nil)
 }
 
 // rowOptions returns the settings of a source that decide its rows as the settings of its format do.
-func rowOptions(source *dsl.Node) spec.Config {
+func rowOptions(source *dsl.Node, more []string) spec.Config {
 	options := spec.Config{Values: map[string]spec.Value{}}
-	for _, name := range source.Source.RowOptions {
+	for _, name := range slices.Concat(source.Source.RowOptions, more) {
 		options.Values[name] = source.Config.Values[name]
 	}
 	return options
@@ -125,8 +134,9 @@ func (c *Epoch) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
 		return c.SourceFormats(n, dsl.Legacy{DebeziumUTC: last.Assumes(dsl.Operator, as, as)})
 	}
 	formats := c.SourceFormats(n, dsl.Legacy{})
-	for id := range formats {
-		if recorded := last.Fingerprints.Formats[id]; recorded != "" {
+	for _, source := range plan.UpstreamOf(c.plan.Graph, []*dsl.Node{n}) {
+		id := c.StableName(n) + " " + c.StableName(source)
+		if recorded := last.Fingerprints.Formats[id]; source.Kind == dsl.Source && formats[id] != "" && recorded != "" && !isFormatOf(source, recorded) {
 			formats[id] = recorded
 		}
 	}

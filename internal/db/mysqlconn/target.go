@@ -137,7 +137,7 @@ func (e *endpoint) setTLS(parameters url.Values) error {
 		e.mode = mode
 	case parameters.Has("ssl-mode"):
 		return errors.New("the url's ssl-mode must be one of " + strings.Join(sslModes, ", "))
-	case !e.tls.Set && e.tls.CA == "" && (e.host == "localhost" || net.ParseIP(e.host).IsLoopback()):
+	case !e.tls.Set && e.tls.CA == "" && netconf.IsLoopback(e.host):
 		e.mode = preferred
 	default:
 		e.mode = verifyIdentity

@@ -20,7 +20,7 @@ type insertion struct {
 	text         string
 }
 
-// Apply returns a pipeline file that states the options of event time which releases up to v0.3.0 supplied. It only inserts
+// Apply returns a pipeline file that states the options of event time and `changes` which releases up to v0.3.0 supplied. It only inserts
 // text, so that tests can edit the result as they would the original.
 func Apply(pipeline string) (string, error) {
 	var document yaml.Node
@@ -30,7 +30,7 @@ func Apply(pipeline string) (string, error) {
 	var all []insertion
 	if sources := value(document.Content[0], "sources"); sources != nil {
 		for i := 1; i < len(sources.Content); i += 2 {
-			all = append(all, stepsOf(sources.Content[i])...)
+			all = slices.Concat(all, stepsOf(sources.Content[i]), changesOf(sources.Content[i], sources))
 		}
 	}
 	slices.SortFunc(all, func(a, b insertion) int { return cmp.Or(b.line-a.line, b.column-a.column) })
@@ -70,7 +70,36 @@ func applyToFile(path string) error {
 	return os.WriteFile(path, []byte(upgraded), 0o644)
 }
 
-// stepsOf returns what a source lacks.
+// changesOf returns the `changes: inserts` that a stream of a database or of polls lacks.
+func changesOf(source, sources *yaml.Node) []insertion {
+	const inserts = "changes: inserts"
+	owner := source // of the connection
+	if from := value(source, "from"); from != nil {
+		name, _, _ := strings.Cut(from.Value, ".")
+		owner = cmp.Or(value(sources, name), source)
+	}
+	for _, verb := range []string{"postgres", "mysql", "http_poll"} {
+		switch options := value(source, verb); {
+		case value(owner, verb) == nil || value(source, "table") != nil:
+		case options == nil:
+			return []insertion{prepend(source, verb+": {"+inserts+"}")}
+		case options.Kind == yaml.ScalarNode:
+			quote, length := "'", len([]rune(options.Value))
+			if options.Style != 0 { // it has its own quotes
+				quote, length = "", length+2
+			}
+			return []insertion{
+				{options.Line, options.Column, "{" + inserts + ", url: " + quote},
+				{options.Line, options.Column + length, quote + "}"},
+			}
+		case value(options, "changes") == nil && value(options, "tables") == nil:
+			return []insertion{prepend(options, inserts)}
+		}
+	}
+	return nil
+}
+
+// stepsOf returns what a source lacks of event time.
 func stepsOf(source *yaml.Node) []insertion {
 	time, isTable := value(source, "event_time"), value(source, "table") != nil
 	mayLag := isTable && value(source, "file") == nil

@@ -15,6 +15,13 @@ func TestApplyStatesTheFormerDefaults(t *testing.T) {
   users: {topic: e, table: id}
   dated: {topic: f, table: id, event_time: {field: at, out_of_order: 1s}}
   reference: {file: g.csv, table: id}
+  shop: {postgres: {url: u, tables: "*"}}
+  clicks: {from: shop.clicks}
+  entries: {mysql: {url: u, table: entries}}
+  audit: {mysql: {url: u, table: entries, changes: all}}
+  quoted: {http_poll: "http://a"}
+  plain:
+    http_poll: ${URL}
 `)
 	const want = `sources:
   short: {topic: a, event_time: {field: at, out_of_order: 0s, on_silence: advance, max_ahead: unlimited}}
@@ -30,6 +37,13 @@ func TestApplyStatesTheFormerDefaults(t *testing.T) {
   users: {event_time: {idle: 1s}, topic: e, table: id}
   dated: {topic: f, table: id, event_time: {idle: 1s, on_silence: advance, field: at, out_of_order: 1s}}
   reference: {file: g.csv, table: id}
+  shop: {postgres: {url: u, tables: "*"}}
+  clicks: {postgres: {changes: inserts}, from: shop.clicks}
+  entries: {mysql: {changes: inserts, url: u, table: entries}}
+  audit: {mysql: {url: u, table: entries, changes: all}}
+  quoted: {http_poll: {changes: inserts, url: "http://a"}}
+  plain:
+    http_poll: {changes: inserts, url: '${URL}'}
 `
 	if got != want || err != nil {
 		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
