@@ -134,3 +134,14 @@ func TestAMirrorRefusesFilesThatItCannotRewrite(t *testing.T) {
 		wantText(t, err, want)
 	}
 }
+
+// A row of 16 MiB is written, and read back when a later change rewrites its file.
+func TestAMirrorKeepsALargeRow(t *testing.T) {
+	r, text := newRig(t, "n: int64, s: string", "n", ""), strings.Repeat("x", 16<<20)
+	r.send(`{"n":1,"s":"` + text + `"}` + "\n" + `{"n":2,"s":"a"}`)
+	r.send(`{"n":2,"s":"b"}`)
+	rows := r.Rows(tableName)
+	if len(rows) != 2 || !strings.Contains(rows[0]+rows[1], text) {
+		t.Errorf("the table has %d rows, and should have two, of which one is large", len(rows))
+	}
+}
