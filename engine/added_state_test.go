@@ -2,6 +2,8 @@ package engine
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -108,5 +110,24 @@ func TestBranchesOfAUnionKeepTheirState(t *testing.T) {
 		s.runUntil(file(0, 10), nil, `{"n":30}`)
 		s.trimBefore("in", 16)
 		s.runUntil(file(18, 0, 10), &StatePolicy{Rebuild: []string{"q"}, AcceptGap: true}, `{"n":32}`)
+	})
+}
+
+// A source of files that was renamed read them again, and every row counted twice, with only a warning.
+func TestARenamedSourceNeedsAChoice(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		path := filepath.Join(t.TempDir(), "in.jsonl")
+		s.must(os.WriteFile(path, []byte(`{"v":1}`+"\n"), 0o644))
+		file := func(name, was string) string {
+			return fmt.Sprintf(`pipeline: p
+sources: {%s: {%sfile: {path: %q, follow: true}, schema: {v: int64}}}
+operators: {n: {from: %[1]s, aggregate: {compute: {n: count()}}}}
+sinks: {out: {from: n, topic: out}}`, name, was, path)
+		}
+		s.runUntil(file("old", ""), nil, `{"n":1}`)
+		_ = s.refused(file("new", ""), Options{}, "`was: old`", "--drop-state old")
+		s.runAWhile(file("new", "was: old, "), nil)
+		s.expectLast(`{"n":1}`)
+		s.runUntil(file("other", ""), &StatePolicy{Drop: []string{"new"}}, `{"n":2}`)
 	})
 }

@@ -67,7 +67,7 @@ func TestStateIsNotLost(t *testing.T) {
 		{source: "mem", operator: "sums", layout: "max", drop: []string{"totals"}, plan: "sums lost", rejected: true, says: []string{"operator sums (2 entries)"}},
 		{source: "mem", operator: "sums", layout: "max", drop: []string{"sums"}, plan: "sums lost", says: []string{"operator sums is lost"}},
 		{source: "mem", operator: "sums", layout: "max", plan: "sums kept"},
-		{source: "rows", operator: "totals", layout: "sum", drop: []string{AllOperators}, plan: "sums lost", says: []string{"positions of mem", "operator sums is lost"}},
+		{source: "rows", operator: "totals", layout: "sum", drop: []string{AllOperators}, plan: "sums lost, mem lost", says: []string{"operator sums is lost"}},
 		{source: "rows", operator: "sums", layout: "sum", drop: []string{AllOperators}, plan: "sums lost, totals lost", says: []string{"operator totals is lost"}},
 		{source: "rows", operator: "sums", layout: "sum", plan: "sums kept"},
 	} {

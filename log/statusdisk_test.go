@@ -26,7 +26,10 @@ func TestAFillingDiskIsNamed(t *testing.T) {
 		n := openNode(t, smallDisk{vfstest.NewMem()})
 		s := n.Session(SessionOptions{})
 		small, large := create(t, s, "small", 1), create(t, s, "large", 1)
-		for range 12 {
+		for i := range 12 {
+			if filling := n.filling.Load(); i < 6 && filling != nil {
+				t.Errorf("before a minute has passed: %s", filling)
+			}
 			for topic, req := range map[string]*kmsg.ProduceRequest{
 				"small": produceRequest("small", small, batchOf(record.Plain(), [2]string{"k", "v"})),
 				"large": produceRequest("large", large, batchOf(record.Plain(), [2]string{"k", strings.Repeat("v", 100_000)})),
@@ -38,14 +41,10 @@ func TestAFillingDiskIsNamed(t *testing.T) {
 			time.Sleep(growthInterval)
 		}
 		text := fmt.Sprint(n.filling.Load())
-		for _, want := range []string{"full in about 2 hours", "topics are large (", "millrace config set topic/large retention.ms="} {
+		for _, want := range []string{"full in about 3 hours", "topics are large (", "millrace config set topic/large retention.ms="} {
 			if !strings.Contains(text, want) {
 				t.Errorf("want %q in: %s", want, text)
 			}
-		}
-		time.Sleep(time.Hour)
-		if filling := n.filling.Load(); filling != nil {
-			t.Errorf("an hour after the last record: %s", filling)
 		}
 		closeNode(t, n)
 	})

@@ -99,6 +99,9 @@ func (r *Cluster) Connect(ctx context.Context) (_ *client.Connection, err error)
 		if err != nil {
 			return nil, err
 		}
+		if err := r.Security.checkClearText(loaded.Security, addrs); err != nil {
+			return nil, err
+		}
 		r.credentials = &loaded
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)

@@ -7,15 +7,18 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/cli/internal/credentials"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/log/client"
 )
@@ -33,6 +36,7 @@ var mechanisms = slices.Concat(client.Mechanisms, []string{credentials.OAuthBear
 // covers reaching a broker under another name.
 type Security struct {
 	tls        bool
+	tlsFlag    *pflag.Flag // tells --tls=false from the default
 	ca         string
 	serverName string
 	Pair       KeyPair
@@ -62,6 +66,7 @@ func (s *Security) AddFlags(c *cobra.Command) {
 func (s *Security) AddFlagsWithoutKeyPair(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&s.tls, "tls", false, "connect to --brokers with TLS; every other --tls flag implies it")
+	s.tlsFlag = f.Lookup("tls")
 	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the CAs for broker certificates (default: the system's)")
 	f.StringVar(&s.serverName, "tls-server-name", "", "name to verify in broker certificates, if it differs from --brokers")
 	f.StringVar(&s.user, "user", "", "user to authenticate as")
@@ -114,6 +119,21 @@ func (s *Security) load(stdin io.Reader, logger *slog.Logger) (o client.ConnectO
 		}
 	}
 	return o, nil
+}
+
+// checkClearText refuses to show a password or a token to the network, unless the user has chosen that. SCRAM and
+// AWS_MSK_IAM send only proofs.
+func (s *Security) checkClearText(o client.Security, addrs []string) error {
+	mechanism := strings.ToUpper(s.mechanism)
+	isRemote := func(addr string) bool {
+		host, _, _ := net.SplitHostPort(addr)
+		return !netconf.IsLoopback(host)
+	}
+	chosen := s.tlsFlag != nil && s.tlsFlag.Changed
+	if o.TLS != nil || chosen || mechanism != "PLAIN" && mechanism != credentials.OAuthBearer || !slices.ContainsFunc(addrs, isRemote) {
+		return nil
+	}
+	return term.Usagef("%s would send the secret to another machine in clear text: add --tls, or --tls=false if the network is safe", mechanism)
 }
 
 // Principal returns the user as ACLs name it, or "" if the brokers derive it from a certificate,

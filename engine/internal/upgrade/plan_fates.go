@@ -45,7 +45,7 @@ type OperatorState struct {
 	Refused bool `json:"refused"`
 	// Sink is set if Operator names a sink.
 	Sink bool `json:"sink,omitempty"`
-	// Source is set if Operator names a source. If that was removed, Entries counts the unread records of its intake.
+	// Source is set if Operator names a source. If that was removed, Entries counts its positions, or the unread records of its intake.
 	Source bool `json:"source,omitempty"`
 
 	stableName string // the name under which the state is stored

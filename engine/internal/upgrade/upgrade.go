@@ -264,7 +264,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
 	return last.Names != nil && last.Rewinding == nil && last.Lacking == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
-		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
+		len(p.planOutboxes()) == 0 && len(p.planReplacedSources()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
 		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows) && !slices.ContainsFunc(p.plan.Graph.Nodes, p.clockWasAhead) && !p.past.hasUnfitPart()
@@ -301,7 +301,6 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := p.setTimeBack(); err != nil {
 		return nil, nil, err
 	}
-	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
 	if err == nil {
 		err = s.Rights.CheckSweeps(ctx, sweptSinks(found))
@@ -430,17 +429,5 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed for any edit or known loss; to compute all results again, run %s",
 				name, shell.Rewind(p.plan.Graph.Name, "earliest")))
 		}
-	}
-}
-
-// reportSources warns about committed positions that no source resumes.
-func (p *planner) reportSources() {
-	gone := committed.RemovedSources(p.Recorded, p.last.Names)
-	for _, name := range slices.Sorted(maps.Keys(gone)) {
-		if query := p.past.queryOf(name); query != "" && query != name {
-			continue // the source supplied only the query's constant rows
-		}
-		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
-			"source", name, "splits", gone[name])
 	}
 }
