@@ -9,7 +9,8 @@ const (
 	opAdd arithOp = iota
 	opSub
 	opMul
-	opDiv // float64 only
+	opDiv // not in the integer lane
+	opAbs // only in a formula
 )
 
 const msgIntOverflow = "integer overflow"

@@ -35,6 +35,8 @@ type checker struct {
 	retyping  bool              // a part stands for its exact form; see addExactForm
 	exactUses int               // exact forms in the program, other than those of single literals
 
+	formulas map[ast.Node]*formula // see check_rounded.go
+
 	closures []*closure        // around the current node, innermost last
 	uses     map[ast.Node]bool // see usesElement
 	acc      *accumulator      // of the innermost reduce around the current node
@@ -102,6 +104,7 @@ func (c *checker) checkChain(n ast.Node) (node, *Error) {
 
 func (c *checker) checkOnce(n ast.Node) (node, *Error) {
 	if len(c.closures) > 0 && !c.usesElement(n) {
+		defer delete(c.formulas, n) // its operands have no values inside the closure
 		return c.hoist(n)
 	}
 	out, err := c.dispatch(n)
@@ -114,10 +117,15 @@ func (c *checker) checkOnce(n ast.Node) (node, *Error) {
 			out = c.as(kFloat, out)
 		}
 	}
-	if out, err = c.fold(out); err == nil {
-		c.addExactForm(n, out)
+	c.addFormula(n)
+	folded, err := c.fold(out)
+	switch {
+	case err == nil:
+		c.addExactForm(n, folded)
+	case c.formulas[n].isRounded(): // only the rounded result has to fit
+		return out, nil
 	}
-	return out, err
+	return folded, err
 }
 
 // count bounds the work. The tree may share nodes (a ?: b, a < b < c), so that the

@@ -49,11 +49,19 @@ func (c *checker) checkCall(cl *call) (node, *Error) {
 	if b.special != nil {
 		return b.special(c, cl)
 	}
+	_, rounds := roundModes[cl.name]
+	if rounds && len(cl.args) > 0 && !c.retyping {
+		c.expectFormula(cl.args[0])
+	}
 	args, err := c.checkArgs(cl, 0)
 	if err != nil {
 		return nil, err
 	}
-	return c.callWith(cl.name, spanOf(cl.at), args)
+	out, err := c.callWith(cl.name, spanOf(cl.at), args)
+	if err == nil && rounds {
+		out = cmp.Or(c.roundedCall(cl, args, out), out)
+	}
+	return out, err
 }
 
 // nestedCall types the functions that take a list or an object in place of a scalar. It returns nil

@@ -20,6 +20,7 @@ import (
 //     computed from those alone; see exact.go.
 //   - + and - take the larger scale of their operands; * takes the sum of the scales.
 //   - / gives a float64, as does any operation with another float64.
+//   - Directly under a function that rounds, only the result has to fit; see check_rounded.go.
 
 // literalTexts returns the source text of each float literal, by position.
 func literalTexts(toks []lexer.Token) map[int]string {
@@ -128,7 +129,7 @@ func (c *checker) decimalArith(op arithOp, l, r node, at span) (node, *Error) {
 			return newFloatArith(op, c.as(kFloat, l), c.as(kFloat, r), at.from, at.to), nil
 		}
 		if a+b > columnar.DecimalDigits {
-			return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch", Hint: "round one of them with decimal(x, 2)",
+			return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch", Hint: "round the whole product, as in decimal(a * b * c, 2)",
 				Msg: "the product would have " + strconv.Itoa(int(a+b)) + " decimal places, but a decimal has " + strconv.Itoa(columnar.DecimalDigits) + " digits in total"}
 		}
 		return newIntArith(decimalOf(a+b), op, l, r, at.from, at.to), nil

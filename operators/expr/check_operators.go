@@ -314,7 +314,7 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 		}
 	}
 	if basic && !(op == opMul && c.exceedsPlaces(l, r)) {
-		if both, exact := c.promoteLiterals([]node{l, r}); exact {
+		if both, exact := c.promoteLiterals([]node{l, r}); exact && !(op == opMul && c.isTooFine(n, both[0], both[1])) {
 			return c.decimalArith(op, both[0], both[1], at)
 		}
 	}

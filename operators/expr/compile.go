@@ -45,7 +45,8 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	if perr != nil {
 		return nil, explainSyntax(toks, schema, syntaxError(perr))
 	}
-	c := &checker{text: text, schema: schema, opts: opts, literals: literalTexts(toks), uses: map[ast.Node]bool{}, typed: map[ast.Node]node{}}
+	c := &checker{text: text, schema: schema, opts: opts, literals: literalTexts(toks), uses: map[ast.Node]bool{}, typed: map[ast.Node]node{},
+		formulas: map[ast.Node]*formula{}}
 	for _, column := range schema.Columns {
 		c.deepest = max(c.deepest, len(column.Path()))
 	}

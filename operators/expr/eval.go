@@ -2,6 +2,7 @@ package expr
 
 import (
 	"fmt"
+	"math/big"
 	"sort"
 	"time"
 
@@ -44,6 +45,11 @@ type Eval struct {
 	sels   pool[int32]
 	all    []int32 // 0, 1, 2, …
 	arena  []byte  // text that was computed in this call
+
+	// The results of the steps of roundedArith nodes. The first two are stacks, since an operand can be such a node too.
+	stepVecs  []vec
+	stepUnits []int64
+	stepInts  []*big.Int
 
 	kernels  map[*stateful]kernel
 	patterns regex.Cache
