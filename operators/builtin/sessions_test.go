@@ -81,3 +81,15 @@ func TestSessionsAgainstNaiveModel(t *testing.T) {
 		operatortest.Test(t, c)
 	}
 }
+
+// One session of three days became three overlapping ones, although the file set no limit.
+func TestOnlyAGapEndsASession(t *testing.T) {
+	const hour, hours = 3_600_000_000, 72
+	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"),
+		Config: operatortest.Config{"window": operatortest.Config{"session": "2h", "lateness": "0s"}, "compute": operatortest.Map{{"n", "count()"}}},
+		Want:   []string{fmt.Sprintf("0 %d %d @%d", (hours+1)*hour, hours, (hours+1)*hour-1)}}
+	for at := range int64(hours) {
+		c.Rows = append(c.Rows, operatortest.Row{Values: []any{1}, At: at * hour})
+	}
+	operatortest.Test(t, c)
+}

@@ -210,7 +210,6 @@ func (p part) yaml() string {
 	if len(p.from) == 2 {
 		from = fmt.Sprintf("{left: %s, right: %s}", p.from[left], p.from[right])
 	}
-	verb = strings.Replace(verb, "{session:", "{longest: 30d, session:", 1) // the model knows no limit
 	if p.reworded {
 		verb = callArgument.ReplaceAllString(verb, "(($1))")
 	}

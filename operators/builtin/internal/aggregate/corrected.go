@@ -20,7 +20,7 @@ import (
 // setting that only a watermark can serve.
 func isCorrected(c *verb.Reader, in operators.PlanInput, w window.Assigner) bool {
 	settings, emit := c.Get("window").Sub, c.Get("emit")
-	cutsSessions := settings.Get("longest").Set && w.Longest < window.Endless
+	cutsSessions := w.Gap > 0 && w.Longest < window.Endless
 	return in.AnyOrder && !settings.Get("lateness").Set && (!emit.Set || emit.Text == onChange) &&
 		w.Steps == nil && !c.Get("fill").Set && !cutsSessions
 }

@@ -34,7 +34,8 @@ var matchSpec = &operators.Spec{
 			}},
 		{Name: "compute", Type: spec.ExprMap, Doc: "further columns, from the rows of the steps", Example: "{amount: large.amount}"},
 		{Name: "overlap", Type: spec.Boolean, Default: "false", Doc: "whether a match may begin before the previous one has ended"},
-		{Name: "max_partial", Type: spec.Int, Default: "1000", Min: "1", Max: "10000", Doc: "the most partial matches of one key"},
+		{Name: "max_partial", Type: spec.Int, Min: "1", Max: "10000", Example: "1000",
+			Doc: "the most partial matches of one key; it gives up further ones. Without it, none is given up"},
 		verb.LatenessField,
 	},
 	Example: `suspects:
@@ -82,7 +83,11 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 	plan.Timing.Reach = p.within + 1
 	plan.Timing.ReportsSilence = p.steps[len(p.steps)-1].absent
 	plan.StateLayout += fmt.Sprintf(" of {%s} %s", p.describe(plan.Columns[0]), p)
-	plan.Keeps = fmt.Sprintf("rows until the watermark is %s, and up to %d partial matches of each key for %s",
-		verb.PastText(lateness), p.maxPartial, spec.DurationText(verb.Duration(p.within)))
+	kept := "the"
+	if p.maxPartial > 0 {
+		kept = fmt.Sprint("up to ", p.maxPartial)
+	}
+	plan.Keeps = fmt.Sprintf("rows until the watermark is %s, and %s partial matches of each key for %s",
+		verb.PastText(lateness), kept, spec.DurationText(verb.Duration(p.within)))
 	return plan, nil
 }

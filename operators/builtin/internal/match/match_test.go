@@ -3,6 +3,7 @@ package match
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/operators/operatortest"
@@ -75,6 +76,31 @@ func TestMatch(t *testing.T) {
 			}
 			expectRows(t, operatortest.Case{Spec: matchSpec, Config: c.config, Schema: operatortest.Schema(t, paymentSchema), Rows: c.rows, Want: c.want})
 		})
+	}
+}
+
+// Of 3000 orders that waited for their payments, only the first 1000 were matched, although the file set no limit.
+func TestMatchGivesUpNothingUnasked(t *testing.T) {
+	const starts = 1500
+	c := operatortest.Case{Spec: matchSpec, Schema: operatortest.Schema(t, paymentSchema), Config: config{
+		"by": "card", "within": "1h", "overlap": true, "compute": operatortest.Map{{"amount", "large.amount"}},
+		"steps": []config{where("probe", "amount < 1"), where("large", "amount > 500")}}}
+	for at := range starts {
+		c.Rows, c.Want = append(c.Rows, payments(at, 0)...), append(c.Want, found(at, starts, "600"))
+	}
+	c.Rows = append(c.Rows, payments(starts, 600)...)
+	expectRows(t, c)
+}
+
+func TestMatchFailsTheRowThatDoesNotFit(t *testing.T) {
+	c := operatortest.Case{Spec: matchSpec, Schema: operatortest.Schema(t, paymentSchema), Rows: payments(1, 0, 2, 0), Config: config{
+		"by": "card", "within": "1h", "compute": operatortest.Map{{"kind", "probe.kind"}},
+		"steps": []config{where("probe", "amount < 1"), where("large", "amount > 500")}}}
+	for _, row := range c.Rows {
+		row.Values[2] = strings.Repeat("x", 3<<20)
+	}
+	if got := operatortest.Run(t, c); len(got) != 1 || !strings.HasSuffix(got[0], "@2000000: "+errTooManyPartials.Error()) {
+		t.Errorf("got %.100q", got)
 	}
 }
 

@@ -13,6 +13,9 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
+var errTooManyPartials = fmt.Errorf("the partial matches of this key would exceed %d MiB; shorten within, add a column to `by`, "+
+	"or give some of them up with a lower max_partial", keyed.MaxStateBytes>>20)
+
 // matcher is the keyed.Handler of a pattern. A key's timer is the end of its earliest partial match.
 type matcher struct {
 	*conditions
@@ -35,7 +38,7 @@ type matcher struct {
 func newMatcher(p *pattern, ctx *operators.Context) *matcher {
 	m := &matcher{conditions: newConditions(p), ctx: ctx, rows: newKeptRows(p), matched: newKeptRows(p), results: newScope(p)}
 	m.skipped = fmt.Sprintf("their partial matches were skipped, because a key had %d others, so matches can be missing or begin too late; "+
-		"raise max_partial, shorten within, or add a column to `by`", p.maxPartial)
+		"raise or remove max_partial, shorten within, or add a column to `by`", p.maxPartial)
 	for _, program := range p.compute {
 		members := make([]verb.Unboxer, len(program.Members()))
 		for i := range members {
@@ -133,7 +136,7 @@ func (m *matcher) conclude(c *keyed.Call, partials []partial) error {
 			open = append(open, *p)
 		}
 	}
-	for len(open) > pattern.maxPartial {
+	for pattern.maxPartial > 0 && len(open) > pattern.maxPartial {
 		i := m.dispensable(open)
 		open = slices.Delete(open, i, i+1)
 		m.ctx.Loss("skipped_starts", m.skipped).Add(1)
@@ -141,6 +144,9 @@ func (m *matcher) conclude(c *keyed.Call, partials []partial) error {
 	m.state, c.Timer = m.state[:0], keyed.Never
 	for i := range open {
 		m.state, c.Timer = open[i].appendTo(m.state), min(c.Timer, pattern.end(&open[i]))
+	}
+	if len(m.state) > keyed.MaxStateBytes {
+		return errTooManyPartials
 	}
 	c.State = m.state
 	return nil

@@ -23,7 +23,7 @@ type pattern struct {
 	steps      []step
 	within     int64
 	overlap    bool
-	maxPartial int
+	maxPartial int // 0 for no limit
 
 	input *columnar.Schema
 	// scope is the schema of all expressions: the input's columns, and then the same as members of each step.

@@ -28,7 +28,7 @@ var Fields = []spec.Field{
 		{Name: "step", Type: spec.Period, Required: true, Doc: "how often results are emitted, counted from the window's start", Example: "1m"},
 	}},
 	{Name: "session", Type: spec.Duration, Min: "1us", Doc: "session windows with this inactivity gap. A session starts with its first row and ends one gap after its last", Example: "30m"},
-	{Name: "longest", Type: spec.Duration, Doc: "the maximum length of a final session, accurate to one gap; at least twice the gap. Defaults to one day or twice the gap, whichever is longer", Example: "12h"},
+	{Name: "longest", Type: spec.Duration, Doc: "the maximum length of a final session, accurate to one gap; at least twice the gap. Without it, only a gap ends a session", Example: "12h"},
 	trailingFields[0],
 	trailingFields[1],
 	trailingFields[2],
@@ -113,7 +113,7 @@ func planSessions(v spec.Value) (Assigner, error) {
 	if w.Grid, err = calendar.NewGrid(w.Size, calendar.Period{Unit: calendar.Elapsed}, nil); err != nil {
 		return w, spec.Errorf(gap.Pos, "range", "%s", err)
 	}
-	w.Longest = max(calendar.Day, 2*w.Gap)
+	w.Longest = max(Endless, 2*w.Gap)
 	if longest.Set {
 		if w.Longest, err = verb.Micros(longest); err != nil {
 			return w, err
