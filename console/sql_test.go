@@ -121,6 +121,26 @@ func TestDateStyleDecidesWhichIsTheDay(t *testing.T) {
 	f.equal("[[2026-02-01 2026-01-02]] <nil> 22000", s.ask(dates), s.ask("SELECT '01/13/2026'::date"))
 }
 
+// In a session in Berlin, a report in UTC failed for any range with the hour that Berlin skips.
+func TestLocalTimesThatTheSessionsZoneSkips(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	s := f.serveSQL()("anonymous", "")
+	s.ask("SET TIME ZONE 'Europe/Berlin'")
+	const times = "(VALUES ('2026-03-29 02:30Z'::timestamptz), ('2026-03-29 03:10Z'), ('2026-03-29 02:10Z')) AS t(at)"
+	for sql, want := range map[string]string{
+		"SELECT timezone('UTC', at) FROM " + times + " ORDER BY 1":                                                                           "[[2026-03-29 02:10:00] [2026-03-29 02:30:00] [2026-03-29 03:10:00]]",
+		"SELECT extract(minute FROM at) FROM " + times + " ORDER BY timezone('UTC', at)":                                                     "[[10] [30] [10]]",
+		"SELECT date_trunc('hour', timezone('UTC', at)), count(*) FROM " + times + " GROUP BY 1 ORDER BY 1":                                  "[[2026-03-29 02:00:00 2] [2026-03-29 03:00:00 1]]",
+		"SELECT u, u::text FROM (SELECT at AT TIME ZONE 'UTC' AS u FROM " + times + ") q WHERE u < '2026-03-29 02:20'":                       "[[2026-03-29 02:10:00 2026-03-29 02:10:00]]",
+		"SELECT DISTINCT u::timestamptz FROM (SELECT DISTINCT at AT TIME ZONE 'UTC' AS u FROM " + times + ") q WHERE u > '2026-03-29 03:00'": "[[2026-03-29 03:10:00+02]]",
+	} {
+		f.equal(want+" <nil>", s.ask(sql))
+	}
+	binary := s.conn.ExecParams(t.Context(), "SELECT '2026-03-29 02:30'::timestamp", nil, nil, nil, []int16{1}).Read()
+	f.must(binary.Err)
+	f.equal("0002f11f478b1a00", fmt.Sprintf("%x", binary.Rows[0][0]))
+}
+
 // While slow queries had all slots, a pool's SELECT 1 and the list of tables waited until those had timed out.
 func TestHealthChecksWaitForNoSlowQuery(t *testing.T) {
 	f, dir := startQueries(t, consoletest.Options{})

@@ -44,7 +44,7 @@ func TestEveryWarningIsGiven(t *testing.T) {
 	for _, g := range goodFiles(t) {
 		all.WriteString(Lint(g).Error() + "\n")
 	}
-	elsewhere := []string{"own-table", "join-commit", "chart-range", "chart-rows", "chart-time", "chart-zone", "retention", "key-dropped", "partitions", "suspended", "keeps-windows", "sql-division", "sql-json-index", "sql-row-id", "state-unbounded",
+	elsewhere := []string{"sql-local-time", "own-table", "join-commit", "chart-range", "chart-rows", "chart-time", "chart-zone", "retention", "key-dropped", "partitions", "suspended", "keeps-windows", "sql-division", "sql-json-index", "sql-row-id", "state-unbounded",
 		"go-fields", "sql-join-order", "sql-join-pairs", "over-all", "literal-star", "edited-record"} // other tests have the joins, charts, topics, windows, queries and edits
 	for rule := range warnings {
 		if !slices.Contains(elsewhere, rule) && !strings.Contains(all.String(), "["+rule+"]") {

@@ -30,6 +30,10 @@ type Legacy struct {
 	RankedFirstRows bool
 	// RoughLocalTimes lets a query's timestamp without time zone be wrong around a change of daylight saving time.
 	RoughLocalTimes bool
+	// FloatProducts lets a query round a product of decimals from a float64, if it has more than 9 places.
+	FloatProducts bool
+	// ZonedLocalText lets a query fail to format a timestamp without time zone that the pipeline's zone skips.
+	ZonedLocalText bool
 
 	separate bool                           // see Graph.WithChangefeeds
 	late     *map[string]operator.LateCalls // see Graph.WithLateCalls; a pointer keeps Legacy comparable

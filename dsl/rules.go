@@ -84,6 +84,7 @@ var warnings = map[string]string{
 	"own-table":       "a stream is joined with a table computed from it, which comes too late for a row, leaves no row unmatched, or can grow after a run",
 	"partitions":      "with `--connect`: a sink forwards to a topic whose partitions do not match its input's",
 	"shared-storage":  "a pipeline with `workers` uses a path, which every worker must be able to reach",
+	"sql-local-time":  "a query's column is a timestamp without time zone, which fails for a time that the pipeline's zone skips",
 	"sql-division":    "a query divides integers, which drops the remainder",
 	"sql-join-order":  "a query joins two tables on no key, before a third that connects them",
 	"sql-join-pairs":  "a query's join has no equality, so it compares all pairs of rows",

@@ -136,6 +136,19 @@ func TestLocalTimesOfARelease(t *testing.T) {
 	}
 }
 
+// State whose keys a release has computed with other code keeps that code.
+func TestRoundedProductsAndLocalTextOfARelease(t *testing.T) {
+	for key, rules := range map[string]dsl.Legacy{
+		"round(total::numeric(18, 8) * id::numeric(18, 8), 2)": {FloatProducts: true},
+		"to_char(at AT TIME ZONE 'UTC', 'HH24')":               {ZonedLocalText: true},
+	} {
+		g := mustParse(t, shopQuery("SELECT "+key+" AS k, count(*) AS n FROM orders GROUP BY 1")+"\nzone: Europe/Berlin\n")
+		if former := g.WithLegacy(rules); former == nil || storedPlan(former) == storedPlan(g) {
+			t.Errorf("%s: the former rules give the same plan", key)
+		}
+	}
+}
+
 // checkYAML checks that the file with the parts gives the same nodes as the file with the queries.
 func checkYAML(t *testing.T, g *dsl.Graph) {
 	t.Helper()

@@ -50,6 +50,7 @@ func (h *sqlHost) options() sql.Options {
 	o.Legacy.Integers = h.legacy.takesIntegers(q.name)
 	o.Legacy.ListedPercentiles, o.Legacy.RankedFirstRows = h.legacy.ListedPercentiles, h.legacy.RankedFirstRows
 	o.Legacy.RoughLocalTimes = h.legacy.RoughLocalTimes
+	o.Legacy.FloatProducts, o.Legacy.ZonedLocalText = h.legacy.FloatProducts, h.legacy.ZonedLocalText
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
 		o.Now, o.Client = q.prompt.Now, q.prompt.Client

@@ -32,7 +32,7 @@ func (c *compute) emit(e *emitter) *rows {
 	r := e.rowsFor(c.input, c.added.values()).clone()
 	added := newColumns(r)
 	for _, d := range c.added {
-		result := added.hold(e.value(r, d.value))
+		result := added.hold(e.held(r, d.value))
 		result.aggregated = r.aggregatesIn(d.value) != nil
 		result.dated = e.isDated(r, d.value)
 		r.columns[d.id] = result

@@ -42,6 +42,15 @@ func (e *emitter) env(r *rows) guardedEnv {
 
 func (e *emitter) value(r *rows, x *expr) translate.Value { return must(e.env(r).Expr(x)) }
 
+// held is like value, for a column that only expressions read by its value, or the client. A client's query can hold
+// any local time in it. A pipeline's columns have no type for that.
+func (e *emitter) held(r *rows, x *expr) translate.Value {
+	if !e.options.Client {
+		return e.value(r, x)
+	}
+	return must(e.env(r).Held(r.guarded(x)))
+}
+
 // add adds a part that reads r and any others. The result has r's columns, and the caller can modify it.
 func (e *emitter) add(h *header, r *rows, role, verb string, config Value, others ...*rows) *rows {
 	e.parts++

@@ -104,7 +104,7 @@ func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mappin
 
 // key returns a value as a verb can group by it: a list or an object is encoded as text.
 func (e *emitter) key(r *rows, x *expr) (v translate.Value, encoded bool) {
-	v = e.value(r, x)
+	v = e.held(r, x)
 	if v.Type.Kind == columnar.JSON { // equal values can have different texts
 		unsupported(x.Span, "telling rows apart by JSON", "take its text, with ->> 'key' or #>> '{}'")
 	}

@@ -25,7 +25,7 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 	config, names := resultNames(q.fields)
 	byCode := map[string]string{}
 	for i, f := range q.fields {
-		v := e.value(r, f.value)
+		v := e.held(r, f.value)
 		if e.options.Client {
 			v = e.forClient(r, f.value, v)
 			result.Columns = append(result.Columns, Column{f.name, v.Type.Postgres()})
@@ -52,7 +52,11 @@ func (e *emitter) finish(q relation, at syntax.Span, result *Result) {
 		include(rowID, read(name))
 	}
 	for _, o := range q.order {
-		name := include("sort_key", must(e.env(r).Sortable(o.Expr)).Text)
+		key := must(e.env(r).Sortable(o.Expr))
+		if key.Type.Local {
+			key = e.held(r, o.Expr)
+		}
+		name := include("sort_key", key.Text)
 		result.Order = append(result.Order, Order{Column: name, Desc: o.Desc, NullsFirst: o.NullsFirst})
 	}
 	must(e.host.Add(Part{Span: at, Name: e.options.Name, From: []string{r.Name}, Verb: "map", Config: config}))

@@ -80,6 +80,9 @@ func (t Type) appendCount(dst []byte, n int64, zone *time.Location) []byte {
 	case Timestamptz.OID:
 		n -= epochDays * microsPerDay
 	case Timestamp.OID:
+		if t.InUTC {
+			zone = time.UTC
+		}
 		_, offset := time.UnixMicro(n).In(zone).Zone()
 		n += int64(offset)*1e6 - epochDays*microsPerDay
 	case Interval.OID:

@@ -49,6 +49,8 @@ type Type struct {
 	Precision, Scale uint8
 	// Hours is set for an interval that has no days, however long it is.
 	Hours bool
+	// InUTC is set for a timestamp without time zone whose values have that time in UTC, and not in the session's zone.
+	InUTC bool
 }
 
 // Of returns the type of a column. Maps, and lists of objects or lists, are jsonb.

@@ -49,6 +49,9 @@ func (t Type) Text(values arrow.Array, zone *time.Location) Appender {
 	case Date:
 		return func(dst []byte, row int) []byte { return columnar.AppendDate(dst, numbers[row]) }
 	case Timestamp, Timestamptz:
+		if t.InUTC {
+			zone = time.UTC
+		}
 		return func(dst []byte, row int) []byte {
 			return appendTime(dst, time.UnixMicro(numbers[row]).In(zone), t.Base == Timestamptz)
 		}

@@ -37,6 +37,10 @@ var legacyRules = []legacyRule{
 		"the first row of each key as a table, so expire does not bound it", "to make it a stream with bounded state, whose sinks then need a `key` of their own"},
 	{func(l *dsl.Legacy) { l.RoughLocalTimes = true },
 		"timestamps without time zone as plain instants, so they can still be an hour off when daylight saving time changes", "to correct them"},
+	{func(l *dsl.Legacy) { l.FloatProducts = true },
+		"products of decimals that were rounded as float64, so their last place can still be off by one", "to make them exact"},
+	{func(l *dsl.Legacy) { l.ZonedLocalText = true },
+		"text of timestamps without time zone that was formatted in the pipeline's zone, so a row still fails for a time that this zone skips", "to format any time"},
 }
 
 // GraphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy. It then takes

@@ -54,6 +54,7 @@ func (l *lexer) all() ([]token, *Error) {
 		for t := l.next(); t.kind != endToken; t = l.next() {
 			if t.key == "(" {
 				open = append(open, len(tokens))
+				limitDepth(t.Span, len(open)) // the parser looks ahead through all of them at each level
 			} else if last := len(open) - 1; t.key == ")" && last >= 0 {
 				tokens[open[last]].close = len(tokens)
 				open = open[:last]

@@ -275,7 +275,7 @@ func (t *translator) toText(x term) term {
 	case x.Kind == columnar.Bytes:
 		return t.build(`"\\x" + hex($1)`, x)
 	case x.Kind == columnar.Timestamp && x.Local:
-		return t.build("substr("+wall+", 1)", x.forClock())
+		return t.onClock("substr("+wall+", 1)", t.forClock(x))
 	case x.Kind == columnar.Timestamp:
 		return t.build("substr("+wall+`, 1) + trimSuffix(`+offset+`, ":00")`, x)
 	}

@@ -12,9 +12,9 @@ var table = []section{
 		{"num_nonnulls", "any...", countNulls("!="), "How many are not."},
 	}},
 	{"Numbers", scalar, []function{
-		{"-", "number", likeFirst("-$1"), "Negation."},
+		{"-", "number", signing("-$1"), "Negation."},
 		{"+", "number", likeFirst("$1"), "The number itself."},
-		{"abs, @", "number", likeFirst("abs($1)"), "The absolute value."},
+		{"abs, @", "number", signing("abs($1)"), "The absolute value."},
 		{"sign", "number", (*translator).sign, "-1, 0 or 1."},
 		{"div", "number number", (*translator).quotient, "The quotient without its fraction; null for a divisor of zero."},
 		{"mod", "number number", (*translator).remainder, "The same as `%`."},

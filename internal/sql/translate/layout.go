@@ -88,12 +88,12 @@ func (t *translator) readLayout(layout term) (parts []layoutPart) {
 
 func (t *translator) formatTime(args []term) term {
 	layout := t.readLayout(args[1])
-	x := args[0].forClock()
-	if !t.oddZone() && !slices.ContainsFunc(layout, layoutPart.readsHour) {
-		x = x.rough()
+	x := args[0].rough()
+	if t.oddZone() || slices.ContainsFunc(layout, layoutPart.readsHour) {
+		x = t.forClock(args[0])
 	}
 	if directives, ok := plainLayout(layout); ok {
-		return t.build("format_time($1, $2)", x, text(directives))
+		return t.onClock("format_time($1, $2)", x, text(directives))
 	}
 	return t.let(x, func(x term) term {
 		if len(layout) == 0 {
@@ -128,15 +128,15 @@ func (t *translator) formatField(x term, p layoutPart) term {
 	case p.pattern == "":
 		return text(p.written)
 	case p.number != "":
-		return t.formatFieldNumber(t.build(p.number, x), p)
+		return t.formatFieldNumber(t.onClock(p.number, x), p)
 	case x.Local && strings.HasPrefix(p.pattern, "TZ"):
 		return t.unsupported(t.at, "the zone of a timestamp without time zone", "cast it to timestamptz")
 	case p.directive == "%:z":
 		return t.build(offset, x)
 	case p.directive == "%3f":
-		return t.build(`substr(format_time($1, "%f"), 0, 3)`, x)
+		return t.onClock(`substr(format_time($1, "%f"), 0, 3)`, x)
 	}
-	out := t.build("format_time($1, $2)", x, text(p.directive))
+	out := t.onClock("format_time($1, $2)", x, text(p.directive))
 	switch p.written {
 	case p.pattern:
 		out = t.build("upper($1)", out)
@@ -294,7 +294,11 @@ func (t *translator) formatNumber(args []term) term {
 	if fill {
 		kept = len(strings.TrimRight(after, "9"))
 	}
-	return t.let(t.guarded(args[0], int64(len(after))), func(x term) term {
+	number := t.guarded(args[0], int64(len(after)))
+	if number.roundsExactly() {
+		number = t.toDecimal(number.forRounding(), int64(len(after)))
+	}
+	return t.let(number, func(x term) term {
 		return t.let(t.build("format_number(abs($1), $2)", x, text(example)), func(digits term) term {
 			out := t.build(`substr($2, 0, len($2) - len(split($1, ".")[0])) + $1`, digits, text(zeros))
 			if kept < len(after) {

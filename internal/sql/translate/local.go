@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
@@ -130,12 +131,28 @@ func (x term) rough() term {
 	return out
 }
 
-// forClock returns the cheapest form of x that has its date and time of day.
-func (x term) forClock() term {
-	if x.maySkip() {
+// clockCall matches the calls in a template that read $1 on the clock of the zone. Its group lacks the last parenthesis.
+var clockCall = regexp.MustCompile(`\b((?:date|year|month|day|weekday|iso_year|iso_week|hour|minute|second)\(\$1|format_time\(\$1, [^()]+)\)`)
+
+// forClock returns the cheapest form of x that has its date and time of day. Only onClock can read it.
+func (t *translator) forClock(x term) term {
+	switch {
+	case !x.maySkip():
+		return x.rough()
+	case t.ZonedLocalText:
 		return x
 	}
-	return x.rough()
+	out := t.wallInUTC(x)
+	out.Local, out.InUTC = true, true
+	return out
+}
+
+// onClock is build for a template that reads the date or the time of day of its first argument, which is from forClock.
+func (t *translator) onClock(template string, args ...term) term {
+	if args[0].InUTC {
+		template = clockCall.ReplaceAllString(template, `$1, "UTC")`)
+	}
+	return t.build(template, args...)
 }
 
 // forDate returns the cheapest form of x that has its date.

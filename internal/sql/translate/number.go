@@ -38,7 +38,11 @@ func (t *translator) arithmetic(op string, a, b term) term {
 		return t.noOperator(op, a, b)
 	}
 	both, typ := t.adapt(a, b)
-	a, b = both[0], both[1]
+	return t.withExactForm(t.calculate(op, both[0], both[1], typ), op, both[0], both[1])
+}
+
+// calculate applies an operator to two numbers, whose common type is typ.
+func (t *translator) calculate(op string, a, b term, typ Type) term {
 	if op == "*" && typ.isFloat() && typ.isNumeric() {
 		if out, ok := t.divideLast(a, b); ok {
 			return out.like(typ)
@@ -47,7 +51,7 @@ func (t *translator) arithmetic(op string, a, b term) term {
 	if op == "/" || op == "*" && a.Scale+b.Scale > maxPaddedScale {
 		a, b = a.withoutZeros(), b.withoutZeros()
 	}
-	if typ.isFloat() || op == "*" && a.Scale+b.Scale > max(maxScale, a.Scale, b.Scale) {
+	if typ.isFloat() || op == "*" && isWideProduct(a, b) {
 		a, b = t.floatOperand(a), t.floatOperand(b)
 	}
 	if op == "/" || op == "%" {
@@ -134,7 +138,7 @@ func (t *translator) quotient(args []term) term {
 	if args[0].isWhole() && args[1].isWhole() {
 		return t.build("idiv($1, $2)", args[0], t.divisor(args[1])).withClass(numeric)
 	}
-	return t.build("int($1)", t.arithmetic("/", args[0], args[1])).withClass(numeric)
+	return t.build("int($1)", t.arithmetic("/", args[0], args[1]).forRounding()).withClass(numeric)
 }
 
 func (t *translator) sign(args []term) term {
@@ -158,7 +162,7 @@ func whole(ofNumeric, ofDouble string) translation {
 		case x.isDouble():
 			return t.build(ofDouble, x)
 		}
-		return t.build(ofNumeric, args[0]).withClass(numeric)
+		return t.build(ofNumeric, args[0].forRounding()).withClass(numeric)
 	}
 }
 
@@ -179,13 +183,13 @@ func (t *translator) round(args []term) term {
 	case x.isWhole() && places == 0:
 		return x.withClass(numeric)
 	default:
-		return t.toDecimal(t.guarded(x, places), places)
+		return t.toDecimal(t.guarded(x, places).forRounding(), places)
 	}
 }
 
 // guarded prepares a numeric float64 for rounding; see guardDigits.
 func (t *translator) guarded(x term, places int64) term {
-	if !x.isFloat() || x.isDouble() {
+	if !x.isFloat() || x.isDouble() || x.roundsExactly() {
 		return x
 	}
 	return t.build("round($1, $2)", x, integer(min(places+guardDigits, columnar.DecimalDigits))).like(x.Type)
@@ -195,6 +199,9 @@ func (t *translator) guarded(x term, places int64) term {
 func (t *translator) toTens(x term, places int64, template string) term {
 	if places < -columnar.DecimalDigits {
 		return t.unsupported(t.at, "rounding away more than 18 digits", "divide first")
+	}
+	if x.roundsExactly() { // its fraction cannot change the result
+		x = t.build("int($1)", x.forRounding())
 	}
 	return t.build(template, x, integer(columnar.PowersOfTen[-places])).withClass(numeric)
 }
@@ -208,6 +215,9 @@ func (t *translator) truncateNumber(args []term) term {
 		return t.unsupported(args[1].at, "trunc to more than 9 places", "write round")
 	}
 	step := t.number(Text{Code: fmt.Sprint("1e-", places)})
+	if x.roundsExactly() {
+		return t.build("int($1 * $2) * $3", x.forRounding(), integer(columnar.PowersOfTen[places]), step).withClass(numeric)
+	}
 	return t.let(t.guarded(x.withClass(numeric), places), func(x term) term {
 		return t.build("abs($2) <= abs($1) ? $2 : $1 < 0 ? $2 + $3 : $2 - $3", x, t.toDecimal(x, places), step).withClass(numeric)
 	})

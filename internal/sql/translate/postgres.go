@@ -31,7 +31,7 @@ func (t Type) Postgres() pgtypes.Type {
 	case out.Base == pgtypes.Double && t.narrow == float4:
 		out.Base = pgtypes.Real
 	case out.Base == pgtypes.Timestamptz && t.Local:
-		out.Base = pgtypes.Timestamp
+		out.Base, out.InUTC = pgtypes.Timestamp, t.InUTC
 	}
 	return out
 }

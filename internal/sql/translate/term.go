@@ -50,6 +50,7 @@ type term struct {
 	value     any               // of a literal: a string, an int64 or a bool
 	digits    *Text             // of a literal with a fraction, as a float64
 	trimmed   *term             // see withoutZeros
+	exact     *exactForm        // of some numeric float64
 	items     []term            // of an array that is spelled out
 	divided   []term            // the operands of /
 	joined    []term            // the operands of ||
@@ -314,5 +315,6 @@ func (t *translator) limit(code string) bool {
 
 func (t *translator) tooLarge() term {
 	return t.refuse(t.at, "too-large", "compute a part of it in a subquery, or join with an input that holds its values",
-		"%s is too long or too deeply nested for one expression", t.Quote(t.at))
+		"%s is too long or too deeply nested for one expression, which can have %d KiB of generated code and %d levels: about 800 plain branches of CASE, or 9000 constants after IN",
+		t.Quote(t.at), expr.MaxSourceBytes>>10, expr.MaxDepth)
 }

@@ -36,6 +36,10 @@ type Legacy struct {
 	// RoughLocalTimes leaves a timestamp without time zone either instant of a repeated time, and moves a skipped one.
 	// It also makes localtimestamp a timestamptz.
 	RoughLocalTimes bool
+	// FloatProducts rounds a product of more than maxScale places from its float64.
+	FloatProducts bool
+	// ZonedLocalText formats a timestamp without time zone from its instant, which fails for a skipped time.
+	ZonedLocalText bool
 }
 
 // A Value is a translated expression.
@@ -47,7 +51,25 @@ type Value struct {
 // Expr translates a scalar expression.
 func (env Env) Expr(e *syntax.Expr) (Value, error) {
 	t := env.begin(e)
-	return t.result(t.checked(t.expr(e)))
+	x := t.expr(e)
+	if x.maySkip() && t.Note != nil && t.Now.IsZero() && t.err == nil {
+		t.Note(syntax.Errorf(e.Span, "sql-local-time", "%s fails the row for a time that the zone %s skips, as when summer time begins", t.Quote(e.Span), t.Zone).
+			WithHint("format it with to_char, keep it a timestamptz, or set zone: UTC"))
+	}
+	return t.result(t.checked(x))
+}
+
+// Held is like Expr, but gives a local time that the zone may skip as InUTC. Only Env can read a column of that type.
+func (env Env) Held(e *syntax.Expr) (Value, error) {
+	t := env.begin(e)
+	if e.Kind == syntax.Column {
+		return t.result(t.checked(t.stored(e.ID)))
+	}
+	x := t.expr(e)
+	if x.maySkip() {
+		x = t.forClock(x)
+	}
+	return t.result(t.checked(x))
 }
 
 // Condition translates an expression that must be boolean.
@@ -213,6 +235,15 @@ func (t *translator) node(e *syntax.Expr) term {
 }
 
 func (t *translator) column(id int) term {
+	x := t.stored(id)
+	if x.InUTC {
+		return t.skippable(t.build("int($1)", x))
+	}
+	return x
+}
+
+// stored returns a column as the rows hold it.
+func (t *translator) stored(id int) term {
 	name, typ := t.Column(id)
 	x := term{Text: Text{Code: Name(name)}, Type: typ, binds: atom, simple: true}
 	x.Untyped, x.Object = false, false

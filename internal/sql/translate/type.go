@@ -16,6 +16,7 @@ type Type struct {
 	Untyped  bool // NULL or a literal in quotes, which is text unless it meets another type
 	Interval bool // an int64 of microseconds
 	Local    bool // a timestamp without time zone, held as the instant at which the pipeline's zone has that time
+	InUTC    bool // of a Local timestamp: it is held as the instant at which UTC has that time; see Env.Held
 	Class    Class
 	Days     Days
 
