@@ -288,12 +288,15 @@ func TestQueryOfTopics(t *testing.T) {
 	}
 
 	produce("due", `a {"at":"2099-01-01T00:00:00Z"}`+"\n")
-	query(t, "due", on+" --from 2098-01-01").wantAnswer(t, "at", "of 0 read", "--skew unlimited")
+	// --from skipped the records that were written more than five minutes before the times in them.
+	query(t, "due", on+" --from 2098-01-01").wantAnswer(t, "at;2099-01-01T00:00:00Z")
+	query(t, "due", on+" --from 2098-01-01 --time record_time").wantAnswer(t, "at,record_time", "of 0 read")
+	query(t, "due", on+" --from 2098-01-01 --skew 5m").wantAnswer(t, "at", "of 0 read", "leave out --skew 5m")
 	query(t, "due", on+" --from 2098-01-01 --skew unlimited").wantAnswer(t, "at;2099-01-01T00:00:00Z")
 
 	produce("old", "a at,n\na 2001-01-01,1\n")
 	query(t, "old", on+" --compute n: count()").wantAnswer(t, "n;1")
-	query(t, "old", on+" --to 2002-01-01 --skew 1m").wantAnswer(t, "at,n", "--skew unlimited")
+	query(t, "old", on+" --to 2002-01-01 --skew 1m").wantAnswer(t, "at,n", "leave out --skew 1m")
 
 	schema := file(t, "id.avsc", avroRecord(`{"name": "id", "type": "long"}`))
 	produce("ids", "{\"id\":1} {\"id\":1}\n{\"id\":2} {\"id\":2}\n{\"id\":1}\n", "--schema", schema, "--key-schema", schema)

@@ -37,7 +37,7 @@ func measureLastHour(ctx context.Context, l *lab, w work, r *report) (err error)
 		return err
 	}
 	var got bytes.Buffer
-	cmd := commandLine(l.dir, "query", j.id+"-bid", "--brokers", b.addr, "--from", end.Add(-time.Hour).Format(time.RFC3339), "--compute", "bids: count()")
+	cmd := commandLine(l.dir, "query", j.id+"-bid", "--brokers", b.addr, "--from", end.Add(-time.Hour).Format(time.RFC3339), "--skew", "5m", "--compute", "bids: count()")
 	cmd.Stdout = &got
 	before := processFigure(b.cmd, "io", "wchar")
 	ms, err := wallTime.read(ctx, cmd)

@@ -86,7 +86,7 @@ func (s *site) seekLikeScans(t *testing.T) {
 		hour  time.Duration
 		skew  string
 		share float64 // of the topic; a reader can fetch 32 MiB ahead of the record at which it stops
-	}{{167, "", 0.03}, {1, "1m", 0.9}} {
+	}{{167, "5m", 0.03}, {1, "1m", 0.9}} {
 		before, from := fetched(), firstSale.Add(c.hour*time.Hour)
 		rows := strings.Count(ask("week", from, from.Add(time.Hour), c.skew), "\n")
 		if share := (fetched() - before) / (weekRecords * weekPadding); rows != weekRecords/168 || share == 0 || share > c.share {

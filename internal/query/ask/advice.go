@@ -93,10 +93,13 @@ func (p *Plan) timeRemedy() string {
 	const byParameters = "shorten the range with from"
 	t := p.topic
 	if !t.holds && !t.tooLarge { // only the parameter seeks
-		if p.env.Session != nil || p.several || !p.canSeek() || p.settings.Skew == question.NoLimit {
+		switch {
+		case p.env.Session != nil || p.several || !p.canSeek():
 			return ""
+		case p.promisesSkew() || p.goesByRecordTime():
+			return byParameters
 		}
-		return byParameters
+		return byParameters + " and add skew (how far a row's time can be from its record's)"
 	}
 	switch column, timed := held.TimeColumn(t.description); {
 	case !timed:

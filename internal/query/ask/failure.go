@@ -192,6 +192,9 @@ func (r *run) decodingRemedy(e errorRow) string {
 	if fields, ok := errors.AsType[diagnosis.FieldCount](e.cause); ok && fields.Has < fields.Needs {
 		return "read short rows with " + option("null_padding=true")
 	}
+	if bad == nil && strings.Contains(e.cause.Error(), "(max_line)") {
+		return "raise max_line in the output of --as-pipeline, and query that file with --node " + r.name
+	}
 	if bad == nil {
 		return "correct the input"
 	}

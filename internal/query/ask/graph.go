@@ -56,6 +56,9 @@ func (p *Plan) showsTimeAsWritten() bool {
 
 // buildSource is build for a file or a topic, with or without its guessed time.
 func (p *Plan) buildSource(timed bool) error {
+	if p.source.Cut && p.showsAll() && p.settings.Limit > 0 {
+		return p.tooManyColumns()
+	}
 	s, err := p.source.WithFolders(p.names).WithTypes(append(p.guessedTypes(timed), p.settings.Types...))
 	if err != nil {
 		return question.Invalid("schema", "%v", err)
@@ -85,6 +88,18 @@ func (p *Plan) buildSource(timed bool) error {
 		return question.Errorf(question.BadQuery, "cannot read %s: %s", p.q.Source, faults[0].Msg)
 	}
 	return err
+}
+
+// tooManyColumns refuses a query of all columns, since the guess has only the first ones.
+func (p *Plan) tooManyColumns() error {
+	remedy := "name those that you need in place of *"
+	if p.sql == nil {
+		remedy = "choose some with " + p.spell("select", "COLUMNS")
+	}
+	if p.source.Format != "csv" {
+		remedy += ", and declare later ones with " + p.spellTypes("NAME: TYPE")
+	}
+	return question.Errorf(question.BadQuery, "%s has more than %d columns, so the answer would lack some; %s", p.q.Source, len(p.source.Columns), remedy)
 }
 
 // parseSource sets graph and chain for the rows of s.

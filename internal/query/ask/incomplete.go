@@ -72,7 +72,7 @@ func (p *Plan) findTrimmed(described *client.Topic) {
 	}
 	// Retention goes by time, so an empty partition has lost no later records than the others.
 	for tp, start := range t.starts {
-		if start > 0 && start < t.ends[tp] && !t.byRecordKey && !p.seekTime().IsZero() {
+		if start > 0 && start < t.ends[tp] && !t.byRecordKey && !p.settings.From.IsZero() {
 			maps.DeleteFunc(t.trimmed, func(_ int32, hasRecords bool) bool { return !hasRecords })
 		}
 	}

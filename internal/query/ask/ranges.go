@@ -1,23 +1,59 @@
 package ask
 
 import (
+	"context"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/internal/query/question"
+	"github.com/millrace/millrace/log/client"
 )
 
 // seekTime returns the record time from which rows can be in the range, or zero if any can.
 func (p *Plan) seekTime() time.Time {
-	if s := p.settings; !s.From.IsZero() && s.Skew != question.NoLimit {
+	switch s := p.settings; {
+	case s.From.IsZero():
+	case p.promisesSkew():
 		return s.From.Add(-s.Skew)
+	case p.goesByRecordTime():
+		return s.From
 	}
 	return time.Time{}
 }
 
 // promisesSkew reports whether the query itself bounds the difference between a row's time and its record's.
 func (p *Plan) promisesSkew() bool { return p.q.Skew != "" && p.settings.Skew != question.NoLimit }
+
+// goesByRecordTime reports whether the time of each row is that of its record. It is false until the plan is built.
+func (p *Plan) goesByRecordTime() bool {
+	return p.chain != nil && slices.Contains(p.declared.Record, connectors.Option{Name: p.chain.TimeColumn, Value: "time"})
+}
+
+// seek makes the query begin at the first record that can be in its range of time.
+func (p *Plan) seek(ctx context.Context) (err error) {
+	if t, at := p.topic, p.seekTime(); !at.IsZero() {
+		// A transaction marker can make this too early, but never too late.
+		t.from, err = t.client.ListOffsets(ctx, client.AtTimestamp(at.UnixMilli()), slices.Collect(maps.Keys(t.starts))...)
+	}
+	return err
+}
+
+// settleRange decides where a built query begins, and which partitions may have deleted some of its records.
+func (p *Plan) settleRange(ctx context.Context, described *client.Topic) error {
+	if !p.promisesSkew() { // or it has sought before it took its sample
+		if err := p.seek(ctx); err != nil {
+			return err
+		}
+	}
+	p.findTrimmed(described)
+	if !p.canSeek() {
+		p.topic.from = p.topic.starts
+	}
+	return nil
+}
 
 // canSeek reports whether earlier records can be skipped. In a table they cannot, unless the time is in its key.
 func (p *Plan) canSeek() bool {

@@ -93,9 +93,6 @@ func (r *run) observeOutsideSpan() {
 		if w.open != nil {
 			w.open.newest = max(w.open.newest, newest.Time)
 		}
-		if w.recordTime != "" && r.q.Time == "" {
-			w.lead = max(w.lead, newest.Time-newest.Written)
-		}
 	}
 }
 

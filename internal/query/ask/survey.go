@@ -109,6 +109,9 @@ func (p *Plan) maySurvey(rows int64) bool {
 func (p *Plan) survey(ctx context.Context, rows int64) (err error) {
 	p.surveyed = rows
 	if p.topic != nil {
+		if p.goesByRecordTime() && p.guessesTime() && !p.promisesSkew() { // the survey can find a time in the rows
+			p.topic.from = p.topic.starts
+		}
 		p.facts, err = p.surveyTopic(ctx, min(rows, cmp.Or(p.env.MaxRecords, rows)))
 	} else {
 		p.facts, err = p.source.SurveyFiles(ctx, rows)

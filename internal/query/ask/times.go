@@ -163,7 +163,7 @@ func (r *run) noteTimes(ctx context.Context) {
 	}
 	skew := r.settings.Skew.Microseconds()
 	if seeks && w.lead > skew || r.topic != nil && !r.topicRange().StopAfter.IsZero() && w.lag > skew {
-		r.note(fmt.Sprintf("rows can be missing: the query seeks by the times of records, and those of some rows differ from them by more than %s; add %s to read everything",
-			spec.DurationText(r.settings.Skew), r.spell("skew", "unlimited")))
+		r.note(fmt.Sprintf("rows can be missing: the query seeks by the times of records, and those of some rows differ from them by more than %s; leave out %s to read everything",
+			spec.DurationText(r.settings.Skew), r.spell("skew", r.q.Skew)))
 	}
 }

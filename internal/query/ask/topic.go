@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -135,11 +134,8 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 		return err
 	}
 	t.from = t.starts
-	if !p.seekTime().IsZero() {
-		// A transaction marker can make this too early, but never too late.
-		if t.from, err = t.client.ListOffsets(ctx, client.AtTimestamp(p.seekTime().UnixMilli()), slices.Collect(maps.Keys(t.starts))...); err != nil {
-			return err
-		}
+	if err := p.seek(ctx); err != nil {
+		return err
 	}
 	if t.sink != nil {
 		t.described = described
@@ -151,9 +147,8 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	if err := p.guessTopic(ctx); err != nil {
 		return err
 	}
-	p.findTrimmed(described)
-	if !p.canSeek() {
-		t.from = t.starts
+	if err := p.settleRange(ctx, described); err != nil {
+		return err
 	}
 	if len(t.trimmed) == 0 {
 		return nil
@@ -169,9 +164,8 @@ func (p *Plan) openSink(ctx context.Context, described *client.Topic) error {
 	}
 	p.noteGuessedTime()
 	p.noteSinkLosses()
-	p.findTrimmed(described)
-	if !p.canSeek() {
-		t.from = t.starts
+	if err := p.settleRange(ctx, described); err != nil {
+		return err
 	}
 	p.skipOutdated(described)
 	t.findVersions(described)
@@ -244,7 +238,7 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 			in.Order = append([]string{t.sink.Time}, t.sink.Key...)
 		}
 	}
-	if !p.seekTime().IsZero() || p.promisesSkew() {
+	if p.promisesSkew() {
 		p.times.recordTime = part("time")
 		in.Watched = []string{p.times.recordTime}
 	}

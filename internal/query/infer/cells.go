@@ -78,7 +78,10 @@ func (s *Source) nameColumns(d dialect) {
 	case extra == "last":
 		names = append(names, "")
 	}
-	for i, written := range names[:min(len(names), maxColumns)] {
+	if s.Cut = len(names) > maxCells; s.Cut {
+		s.note(Finding{}, "only the first %d of %d columns are read", maxCells, len(names))
+	}
+	for i, written := range names[:min(len(names), maxCells)] {
 		name := written
 		earlier := count(names[:i], func(other string) bool { return other == written })
 		if written == "" {

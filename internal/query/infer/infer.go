@@ -24,8 +24,15 @@ const (
 	SampleRecords = 100_000   // lines or records from which to guess
 	QuickRows     = 2_000_000 // rows that are surveyed or checked, unless all must be
 
-	literalLines = 1000 // the sample of LiteralFile
-	maxColumns   = 1000
+	literalLines = 1000   // the sample of LiteralFile
+	maxColumns   = 1000   // of JSON, whose keys can be data
+	maxCells     = 10_000 // of CSV; as many as SQL selects
+)
+
+// The largest row of text that a guess takes.
+const (
+	maxRowBytes = 16 << 20
+	maxRowLines = 1 << 20
 )
 
 const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, W3C logs, and log lines with a time"
@@ -57,6 +64,8 @@ type Source struct {
 
 	Rows, Failed int  // checked rows, and those of them that do not fit
 	Whole        bool // a survey or the check has reached the end of the input
+
+	Cut bool // the input has more columns than Columns
 
 	Live bool // the query follows or reads a pipe
 
@@ -104,6 +113,12 @@ func guessFile(ctx context.Context, in *sample) (*Source, error) {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
 	}
 	s, err := guess(in)
+	if errors.Is(err, errNoObject) && !in.whole { // the first row may be longer than the sample
+		if in.maxBytes > maxRowBytes {
+			return nil, fmt.Errorf("cannot read %s: %w, and have at most %d MiB", in.path, errNoObject, maxRowBytes>>20)
+		}
+		return guessFile(ctx, &sample{path: in.path, query: in.query, thorough: in.thorough, hints: in.hints, maxLines: maxRowLines, maxBytes: maxRowBytes + queryBytes})
+	}
 	if err == nil {
 		_, err = s.node() // it checks the options that were given
 	}
@@ -187,9 +202,6 @@ func guess(in *sample) (*Source, error) {
 		c.twins = c.hasTwins()
 		s.full = s.full || !c.Type.Nullable
 		c.Type.Nullable = c.Type.Nullable || in.query
-	}
-	if len(s.Columns) == maxColumns {
-		s.note(Finding{}, "the schema stops at %d columns; add others that you need", maxColumns)
 	}
 	return s, nil
 }

@@ -55,6 +55,7 @@ func (s *Source) readJSON(in *sample) error {
 		objects = in.objects()
 	}
 	if len(objects) > 0 && isChange(objects[0]) {
+		defer s.limitColumns()
 		return s.readChanges(in, append(objects, in.exampleRows()...))
 	}
 	listed := in.listedObjects()
@@ -73,6 +74,7 @@ func (s *Source) readJSON(in *sample) error {
 	if len(s.Columns) == 0 {
 		return in.whyNoObject()
 	}
+	s.limitColumns()
 	if v := in.survey; v != nil {
 		for _, c := range s.Columns {
 			v.count(c, v.row.find(c.Path))
@@ -99,6 +101,14 @@ func (s *Source) readJSON(in *sample) error {
 	return nil
 }
 
+// limitColumns drops the columns of JSON beyond maxColumns.
+func (s *Source) limitColumns() {
+	if len(s.Columns) > maxColumns {
+		s.Columns, s.Cut = s.Columns[:maxColumns], true
+		s.note(Finding{}, "the schema stops at %d columns; add others that you need", maxColumns)
+	}
+}
+
 // whyNoObject returns the syntax error of a file that was read whole, or else errNoObject.
 func (in *sample) whyNoObject() error {
 	if in.topic != "" || !in.whole {
@@ -120,7 +130,7 @@ func objectColumns(path, objects []string) []*Column {
 			name := string(key)
 			c := byName[name]
 			if c == nil {
-				if name == "" || len(columns) == maxColumns {
+				if name == "" || len(columns) > maxColumns { // one more shows that there are too many
 					continue
 				}
 				c = textColumn(append(slices.Clone(path), name)...)
@@ -163,7 +173,7 @@ func flatten(columns []*Column, rows int) []*Column {
 		}
 		flat = append(flat, c)
 	}
-	return flat[:min(len(flat), maxColumns)]
+	return flat[:min(len(flat), maxColumns+1)]
 }
 
 // members returns the JSON values of an object by their names.

@@ -56,7 +56,7 @@ func (in *sample) readFile(ctx context.Context) error {
 	}
 	var counted encodings
 	for _, r := range in.records {
-		if len(r.Value) < in.maxBytes { // or it is cut, perhaps within a character
+		if len(r.Value) != in.maxBytes { // or it is cut, perhaps within a character
 			counted.add(in, [][]byte{r.Value})
 		}
 	}
@@ -67,11 +67,14 @@ func (in *sample) readFile(ctx context.Context) error {
 
 func (in *sample) readLines(ctx context.Context) error {
 	left, file := in.maxBytes, ""
+	isFull := func() bool { return left <= 0 && len(in.records) > 1 }
 	add := func(line []byte) {
-		if left <= 0 || in.query && len(in.records) >= in.maxLines {
+		if isFull() || in.query && len(in.records) >= in.maxLines {
 			return
 		}
-		line = line[:min(len(line), in.maxBytes)]
+		if len(line) > maxRowBytes {
+			line = line[:min(len(line), in.maxBytes)]
+		}
 		left -= len(line)
 		in.records = append(in.records, Record{Value: line})
 	}
@@ -97,8 +100,11 @@ func (in *sample) readLines(ctx context.Context) error {
 		for _, e := range failed {
 			add(bytes.Clone(e.Raw))
 		}
-		return left > 0 && len(in.records) < in.maxLines
+		return !isFull() && len(in.records) < in.maxLines
 	})
+	if len(in.records) == 1 && left <= 0 && in.isJSON() { // a single line holds all rows, so its beginning will do
+		in.records[0].Value, in.whole = in.records[0].Value[:in.maxBytes], false
+	}
 	return err
 }
 

@@ -51,6 +51,8 @@ func (s *Source) YAML() string {
 		}
 		if s.options["rows"] != "" {
 			b.WriteString("  max_line: 64MiB # the largest object around rows\n")
+		} else if s.takesLongRows() {
+			fmt.Fprintf(&b, "  max_line: %dMiB # a longer row is an error row\n", maxRowBytes>>20)
 		}
 		if s.binary {
 			b.WriteString("  follow: false # true waits for more files\n")
@@ -80,6 +82,11 @@ func (s *Source) YAML() string {
 		s.writeTime(&b)
 	}
 	return b.String()
+}
+
+// takesLongRows reports whether a file of text needs more than the default max_line. A query takes any row that the guess would.
+func (s *Source) takesLongRows() bool {
+	return s.Guessed() && (s.query || s.sample.maxBytes > maxRowBytes || slices.ContainsFunc(s.sample.records, func(r Record) bool { return len(r.Value) > 1<<20 }))
 }
 
 func (s *Source) writeVerb(b *strings.Builder) {

@@ -48,9 +48,6 @@ type Query struct {
 // NoLimit stands for a limit that is not set.
 const NoLimit = math.MaxInt64
 
-// DefaultSkew is how far a row's time is taken to be ahead of its record's at most.
-const DefaultSkew = 5 * time.Minute
-
 // Settings are the parsed parameters that do not depend on the source's columns.
 type Settings struct {
 	Zone     *time.Location
@@ -129,7 +126,7 @@ func containsWord(text, word string) bool {
 
 // Parse checks the settings. Relative times count from now.
 func (q Query) Parse(now time.Time) (s Settings, err error) {
-	s.Skew, s.Limit = DefaultSkew, NoLimit
+	s.Skew, s.Limit = NoLimit, NoLimit
 	if s.Zone, err = calendar.Zone(cmp.Or(q.Zone, "UTC")); err != nil {
 		return s, Refused("zone", err)
 	}
@@ -142,9 +139,7 @@ func (q Query) Parse(now time.Time) (s Settings, err error) {
 	if !s.To.IsZero() && s.To.Before(s.From) {
 		return s, Invalid("to", "%s is before the start of the range, %s", TimeText(s.To), TimeText(s.From))
 	}
-	if q.Skew == "unlimited" {
-		s.Skew = NoLimit
-	} else if q.Skew != "" {
+	if q.Skew != "" && q.Skew != "unlimited" {
 		if s.Skew, err = duration.Parse(q.Skew); err != nil || s.Skew < 0 {
 			return s, Invalid("skew", "%q is not a duration such as 10m, or unlimited", q.Skew)
 		}
