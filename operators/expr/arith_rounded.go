@@ -174,7 +174,8 @@ func (n *roundedArith) narrowSteps(e *Eval, results []vec, sel []int32) bool {
 			continue
 		}
 		results[k] = e.newVec(laneInt)
-		out, a, b := results[k].ints, &results[s.a], &results[s.b]
+		out := results[k].ints
+		a, b := &results[s.a], &results[s.b]
 		var over uint64
 		switch {
 		case s.op == opDiv:
@@ -261,7 +262,8 @@ func (n *roundedArith) wide(e *Eval, operand func(step int) int64) (_ value, fai
 			return nullValue, msgDivZero
 		}
 	}
-	units, rest, spare, den := x[len(n.steps)], x[len(n.steps)+1], x[len(n.steps)+2], x[n.den]
+	units, rest := x[len(n.steps)], x[len(n.steps)+1]
+	spare, den := x[len(n.steps)+2], x[n.den]
 	units.QuoRem(x[n.num], den, rest)
 	adjustment := n.mode.adjustment(int64(rest.Sign()*den.Sign()), spare.Lsh(rest, 1).CmpAbs(den) >= 0)
 	units.Add(units, spare.SetInt64(adjustment))
