@@ -55,7 +55,7 @@ func TestConfigs(t *testing.T) {
 	run("config", "set", "topic/orders", "retention.ms=5000").want(t, 0)
 	run("config", "list", "topic/orders", "retention.ms").want(t, 0, "5000", "dynamic topic")
 	run("config", "unset", "topic/orders", "retention.ms").want(t, 0)
-	run("config", "list", "topic/orders", "retention.ms").want(t, 0, "604800000", "default")
+	run("config", "list", "topic/orders", "retention.ms").want(t, 0, "-1", "default")
 	run("config", "set", "topic/orders", "retention.ms=soon").want(t, 1, "retention.ms", "whole number")
 	run("config", "set", "topic/orders", "colour=red").want(t, 1, "colour")
 	run("config", "list", "topic/orders", "colour").want(t, 1, "colour")

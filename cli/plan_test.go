@@ -55,7 +55,7 @@ func TestPlan(t *testing.T) {
 		says          []string
 	}{
 		{"hourly", "count()", nil, exitOK, []string{"hourly    kept         2"}},
-		{"renamed", "count()", nil, exitFailed, []string{"hourly    lost         2  no operator", "`was: hourly`", "--drop-state hourly", "run would not start"}},
+		{"renamed", "count()", nil, exitFailed, []string{"hourly    lost           2  no operator", "renamed   rebuilt", "`was: hourly`", "--drop-state hourly", "run would not start"}},
 		{"renamed", "count()", []string{"-o", "json"}, exitFailed, []string{`"operator": "hourly"`, `"state": "lost"`, `"entries": 2`, `"refused": true`}},
 		{"hourly", "count(user)", nil, exitFailed, []string{"hourly    needs rebuild", "clicks again from", "about 2 rows", "go back", "--rebuild-state hourly", "--drop-state hourly"}},
 		{"hourly", "count(user)", []string{"--rebuild-state", "hourly"}, exitOK, []string{"hourly    rebuilt", "about 2 rows"}},
@@ -74,7 +74,7 @@ func TestPlan(t *testing.T) {
 
 	run := []string{"run", counted(t, "renamed", "count()"), "--data", dir, "--listen", "none"}
 	millrace(t, "", run...).want(t, exitFailed, "operator hourly (2 entries)", "`was: hourly`", "--drop-state hourly")
-	b = start(t, append(run, "--drop-state", "hourly", "--verbose")...)
+	b = start(t, append(run, "--drop-state", "hourly", "--drop-state", "renamed", "--verbose")...)
 	b.until(t, "operator hourly is lost")
 	b.stop(t)
 }

@@ -197,25 +197,21 @@ func TestSinksWhoseTopicsDeleteRecords(t *testing.T) {
   live: {from: in, aggregate: {window: {tumbling: 1h}, compute: {n: sum(n)}, emit: on_change}}
   totals: {from: in, aggregate: {by: city, compute: {n: sum(n)}}}
 sinks:
-  created: {from: hourly, topic: created}
-  charted: {from: hourly, topic: charted}
   short: {from: hourly, topic: short}
   table: {from: totals, topic: table}
   open: {from: live, topic: open}
 charts:
-  year: {from: charted, show: line, y: n, last: 365d}
   month: {from: short, show: line, y: n, last: 30d}
 `)
-	for _, topic := range []string{"short", "table", "open"} {
-		p.command("topic create -p 1 " + topic)
-	}
-	warnings := []string{"config set topic/short retention.ms=2592000000", "config set topic/table cleanup.policy=compact"}
+	p.command("topic create -p 1 short open")
+	p.command("topic create -p 1 table -c retention.ms=604800000")
+	const remedy = "config set topic/table cleanup.policy=compact"
 	p.produce("lima 01", "oslo 02", "oslo 03", "oslo 04")
 	for _, command := range []string{"lint FILE --connect", "plan FILE", "run FILE --data " + p.data} {
-		p.command(command).want(t, 0, warnings...)
+		p.command(command).want(t, exitFailed, remedy)
 	}
-	p.command("topic describe created").want(t, 0, "3600000000")
-	p.command("topic describe charted").want(t, 0, "31536000000")
+	p.command("config unset topic/table retention.ms") // a compacted topic could not be trimmed below
+	p.run()
 
 	p.command("topic trim short --before 1")
 	const deleted = "incomplete: topic short has deleted its oldest records"
@@ -228,12 +224,10 @@ charts:
 	p.command("topic trim table open --before end")
 	p.want("p:table", "", "city,n", "incomplete: topic table", "start the pipeline again")
 	p.command("plan FILE").want(t, 0, "its topic has deleted records")
-	for _, warning := range warnings {
-		p.command(warning)
-	}
+	p.command(remedy)
 	p.run()
 	p.want("p:table", "", "city,n;lima,1;oslo,3")
-	if o := p.command("plan FILE"); strings.Contains(o.stdout+o.stderr, "deleted") || strings.Contains(o.stderr, warnings[0]) {
+	if o := p.command("plan FILE"); strings.Contains(o.stdout+o.stderr, "deleted") || strings.Contains(o.stderr, remedy) {
 		t.Errorf("after the remedies:\n%s%s", o.stdout, o.stderr)
 	}
 	p.want("p:open", "--select n", "n", "incomplete: topic open") // its closed windows take a backfill

@@ -75,8 +75,8 @@ func TestShareGroups(t *testing.T) {
 
 func shareCommands(q queueTest) {
 	millrace(q.T, "a\nb\nc\n", q.args("produce Q")...).want(q.T, 0)
-	q.want("consume Q --share Q", 0, "skips the records", "group seek commands --to start --topic commands")
-	q.want("group seek Q --to start --topic Q", 0)
+	q.want("config set group/Q-new share.auto.offset.reset=latest", 0)
+	q.want("consume Q --share Q-new", 0, "skips the records", "group seek commands-new --to start --topic commands")
 	q.takes("-n 1", "a")
 	q.want("group list", 0, "commands share Empty")
 	q.want("group describe Q", 0, "type share", "lag 2", "FIRST-UNFINISHED", "commands 0 1 0 3 2 0")

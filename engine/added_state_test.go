@@ -91,9 +91,9 @@ func TestWindowsOfAQueryKeepTheirState(t *testing.T) {
 		s.addDays(23, 23)
 		s.runUntil(countsOverDays(2, 30, 7), nil, `{"id":22,"n2":3,"n30":22,"n7":8}`)
 		s.addDays(24, 24)
-		s.runUntil(countsOverDays(30, 2), atGap, `{"id":23,"n30":23,"n2":3}`)
+		s.runUntil(countsOverDays(7, 2), atGap, `{"id":23,"n7":8,"n2":3}`)
 		s.addDays(25, 25)
-		s.runUntil(countsOverDays(30, 1), atGap, `{"id":24,"n30":24,"n1":2}`)
+		s.runUntil(countsOverDays(30, 7), atGap, `{"id":24,"n30":8,"n7":8}`)
 	})
 }
 

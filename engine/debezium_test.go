@@ -141,7 +141,7 @@ func debeziumAgainstHistory(t *testing.T, rng *rand.Rand) {
 		now: 1_767_225_600_000, rows: map[int64]string{}}
 	f.sent = make([][][2][]byte, f.partitions)
 	c := client.New(cluster, client.Options{})
-	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "t", Partitions: int32(f.partitions)}, client.TopicSpec{Name: "out", Partitions: 2}); err != nil {
+	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "t", Partitions: int32(f.partitions)}, client.TopicSpec{Name: "out", Partitions: 2, Configs: noRetention}); err != nil {
 		t.Fatal(err)
 	}
 	f.producer = c.NewProducer(client.ProducerOptions{})

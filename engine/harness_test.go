@@ -75,7 +75,7 @@ func newCluster(t *testing.T) client.Cluster {
 
 func newBroker(t *testing.T) *kfake.Cluster {
 	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SleepOutOfOrder(), noRetention)
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SleepOutOfOrder())
 	if err != nil {
 		t.Fatal(err)
 	}

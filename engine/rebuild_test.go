@@ -196,7 +196,7 @@ func (r *rebuiltRun) compare(was, is, rebuild string, window time.Duration) {
 func (r *rebuiltRun) prepare() (partitions int) {
 	partitions = 1 + r.rng.IntN(3)
 	err := client.New(r.cluster, client.Options{}).EnsureTopics(r.t.Context(), client.TopicSpec{Name: "in", Partitions: int32(partitions)},
-		client.TopicSpec{Name: "changed_out", Partitions: 1}, client.TopicSpec{Name: "new_out", Partitions: 1})
+		client.TopicSpec{Name: "changed_out", Partitions: 1, Configs: noRetention}, client.TopicSpec{Name: "new_out", Partitions: 1, Configs: noRetention})
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func newRefreshedRun(t *testing.T, cluster client.Cluster) *refreshedRun {
 	for i := range rows {
 		rows[i] = memRow{fmt.Sprint("k", i), int64(i), int64(i)}
 	}
-	if err := client.New(cluster, client.Options{}).EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1}); err != nil {
+	if err := client.New(cluster, client.Options{}).EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1, Configs: noRetention}); err != nil {
 		t.Fatal(err)
 	}
 	return &refreshedRun{rebuiltRun{t: t, rng: rand.New(rand.NewPCG(1, 0)), cluster: cluster, dir: t.TempDir()}, &memSource{step: 1000, splits: [][]memRow{rows}}}

@@ -19,7 +19,7 @@ func TestAStreamReturnsToARewindPoint(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		s.must(w.stop())
-		to := time.Now().Add(-55 * time.Second)
+		to := time.Now().Add(-55 * time.Second).Truncate(time.Second)
 		plan, err := PlanRewind(t.Context(), s.options(file, Options{}), to)
 		s.must(err)
 		if !plan.To.Equal(to) || !strings.Contains(plan.Effects[0].Effect, "that is the commit of") || plan.Effects[0].Rows < 5 || plan.Effects[0].Rows > 10 {

@@ -118,7 +118,7 @@ func TestDroppedStateIsDeleted(t *testing.T) {
 		if names, r := s.storedNames(), s.lastRecord(); len(names)+len(r.Dropped) > 0 || !slices.Contains(r.UnusedTopics, "p.changelog") {
 			t.Errorf("the changelog holds %q; %q are dropped, and %q unused", names, r.Dropped, r.UnusedTopics)
 		}
-		s.start(totalsFile, Options{State: &StatePolicy{Drop: []string{"o"}}})
+		s.start(totalsFile, Options{State: &StatePolicy{Drop: []string{"o", "t"}}})
 		s.addAndExpect(5, 5)
 	})
 }

@@ -22,7 +22,7 @@ func TestLocalHoursTakeOver(t *testing.T) {
 	for zone, ends := range map[string][]float64{"Asia/Kolkata": {6, 14, 16.5, 24.5, 32.5}, "America/New_York": {6, 14, 19, 27, 35}} {
 		r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(1, 0)), cluster: newCluster(t), dir: t.TempDir()}
 		c := client.New(r.cluster, client.Options{})
-		noError(t, c.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "p_out", Partitions: 1}))
+		noError(t, c.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "p_out", Partitions: 1, Configs: noRetention}))
 		window := "  last: {from: some, aggregate: {window: {tumbling: 8h, offset: 6h%s}, compute: {n: count()}}}"
 		for run, until := range []int64{18, 22, 31, 74} { // a row in the middle of every half hour
 			p := c.NewProducer(client.ProducerOptions{})
@@ -69,7 +69,7 @@ func readCounts(t *testing.T, cluster client.Cluster) (all []countedWindow) {
 func TestArrivalTime(t *testing.T) {
 	t.Parallel()
 	r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(1, 0)), cluster: newCluster(t), dir: t.TempDir()}
-	noError(t, client.New(r.cluster, client.Options{}).EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 3}, client.TopicSpec{Name: "p_out", Partitions: 1}))
+	noError(t, client.New(r.cluster, client.Options{}).EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 3}, client.TopicSpec{Name: "p_out", Partitions: 1, Configs: noRetention}))
 	graph := func(window string) *dsl.Graph {
 		g, err := dsl.Parse("test.yaml", fmt.Appendf(nil, `
 pipeline: p

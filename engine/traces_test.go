@@ -84,7 +84,7 @@ func TestTracesReachTheSinks(t *testing.T) {
 	c := client.New(cluster, client.Options{})
 	topics := []client.TopicSpec{{Name: "in", Partitions: 1}}
 	for _, n := range tracedNodes {
-		topics = append(topics, client.TopicSpec{Name: n.name, Partitions: 1})
+		topics = append(topics, client.TopicSpec{Name: n.name, Partitions: 1, Configs: noRetention})
 	}
 	if err := c.CreateTopics(t.Context(), topics...); err != nil {
 		t.Fatal(err)

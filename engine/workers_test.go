@@ -48,21 +48,22 @@ type site struct {
 	inFlight sync.Map // by worker, an *atomic.Int32 with its requests that expel waits for
 }
 
-// noRetention lets the topics that a test creates on kfake hold tables.
-var noRetention = kfake.BrokerConfigs(map[string]string{"log.retention.ms": "-1"})
+// noRetention lets a topic on kfake hold a table.
+var noRetention = map[string]string{"retention.ms": "-1"}
 
 // newSite returns a site on kfake, in real time. It is for tests that need its options or its
 // control of requests, and for a few that try a log that is not ours. The others use inSite.
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
 	t.Helper()
 	t.Parallel()
-	broker, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.GroupMinSessionTimeout(time.Millisecond), kfake.SeedTopics(1, "in", "out"), noRetention}, opts...)...)
+	broker, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.GroupMinSessionTimeout(time.Millisecond), kfake.SeedTopics(1, "in")}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(broker.Close)
 	s := siteOn(t, func() client.Cluster { return connect(t, broker) })
 	s.broker = broker
+	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1, Configs: noRetention}))
 	return s
 }
 

@@ -40,10 +40,16 @@ func stays(key string) bool {
 	return key == minInSync || key == clusterapi.ImportSourceKey || strings.HasSuffix(key, ".replication.throttled.replicas")
 }
 
+// lookUp returns a config of the target, and whether the target has such a key. It describes isolation.level only if that is set.
+func (c configs) lookUp(key string) (_ config, known bool) {
+	has, known := c[key]
+	return has, known || key == clusterapi.IsolationKey
+}
+
 // missingFrom returns, in order, the keys that the target must set to behave like c: overrides, and values that differ.
 func (c configs) missingFrom(target configs) (keys []string) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
-		has, known := target[key]
+		has, known := target.lookUp(key)
 		if known && !stays(key) && (!has.equals(c[key]) || c[key].overrides() && !has.overrides()) {
 			keys = append(keys, key)
 		}
@@ -75,7 +81,7 @@ func (c configs) set(keys ...string) (changes []kmsg.IncrementalAlterConfigsRequ
 // notifyUnknown names the configs that were set at the source, and that the target does not have.
 func (im *Importer) notifyUnknown(owner string, source, target configs) {
 	for _, key := range slices.Sorted(maps.Keys(source)) {
-		switch _, known := target[key]; {
+		switch _, known := target.lookUp(key); {
 		case known || stays(key):
 		case source[key].overrides():
 			im.notify("left out: %s=%s of %s, a config that Millrace does not have", key, source[key].value, owner)

@@ -43,7 +43,7 @@ func TestOnlyTopicAndOffsetsReturnFromADrill(t *testing.T) {
 		})
 		m.from.allow("User:cleanup", "*")
 		must(m, m.from.set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "3600000"))
-		must(m, m.from.set(kmsg.ConfigResourceTypeGroupConfig, "workers", "share.isolation.level", "read_committed"))
+		must(m, m.from.set(kmsg.ConfigResourceTypeGroupConfig, "workers", "share.isolation.level", "read_uncommitted"))
 		must(m, m.to.DeleteTopics(m.Context(), "orders"))
 		must(m, m.copy())
 		for _, s := range []*site{m.from, m.to} {
@@ -76,7 +76,7 @@ func TestOnlyTopicAndOffsetsReturnFromADrill(t *testing.T) {
 		equal(m, m.to.committed(pipeline, "orders"), offset{})
 		acls, _ := m.to.admin().target.acls(m.Context())
 		equal(m, len(acls), 0)
-		equal(m, m.to.config(kmsg.ConfigResourceTypeGroupConfig, "workers", "share.isolation.level"), "read_uncommitted")
+		equal(m, m.to.config(kmsg.ConfigResourceTypeGroupConfig, "workers", "share.isolation.level"), "read_committed")
 		all, _ := m.to.admin().target.describeConfigs(m.Context(), kmsg.ConfigResourceTypeTopic, []string{"orders"})
 		equal(m, [2]bool{all["orders"]["retention.ms"].overrides(), all["orders"][minInSync].overrides()}, [2]bool{false, true})
 	})

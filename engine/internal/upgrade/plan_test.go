@@ -95,7 +95,7 @@ func TestFates(t *testing.T) {
 		{"new, with a gap", nil, nil, 53, having(total), "rebuild=all", "total rebuilt! with a loss since 02-22"},
 		{"new windows that are complete", nil, nil, 53, having(daily), "rebuild=all", "daily rebuilt"},
 		{"added in front of state, complete", []string{total}, dedupFirst, 0, noEdit, "rebuild=once", "once rebuilt, total rebuilt"},
-		{"added in front of state, with a gap", []string{total}, dedupFirst, 60, noEdit, "rebuild=once", "once kept! with a loss since 03-01, total kept"},
+		{"added in front of state, with a gap", []string{total}, dedupFirst, 60, noEdit, "rebuild=once", "once kept! with a loss since 03-01, total kept with a loss since 03-01"},
 		{"new behind a table", []string{total}, nil, 53, having(total, best), "", "best refused, total kept"},
 		{"new behind a table, from its state", []string{total}, nil, 53, having(total, best), "rebuild=best", "best rebuilt, total kept"},
 		{"new behind final windows", []string{early}, nil, 53, having(early, overall), "rebuild=all", "early kept, overall rebuilt! with a loss since 02-23"},
