@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
+	"github.com/millrace/millrace/connectors/codec/internal/spelling"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -175,7 +175,7 @@ func (h *csvHeader) find(column string, schema *columnar.Schema) int {
 	if at := slices.Index(h.names, column); at >= 0 {
 		return at
 	}
-	for _, same := range []func(a, b string) bool{strings.EqualFold, sameLetters} {
+	for _, same := range []func(a, b string) bool{strings.EqualFold, spelling.Same} {
 		found := -1
 		for i, name := range h.names {
 			if !same(name, strings.TrimSpace(column)) || schema.Index(name) >= 0 {
@@ -233,22 +233,6 @@ func (h *csvHeader) findRepeated(column string) int {
 		earlier++
 	}
 	return -1
-}
-
-// sameLetters reports whether two names differ only in case, spaces and punctuation, such as
-// order_id, orderId and Order ID.
-func sameLetters(a, b string) bool {
-	a, b = letters(a), letters(b)
-	return a != "" && strings.EqualFold(a, b)
-}
-
-func letters(name string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsMark(r) || unicode.IsDigit(r) {
-			return r
-		}
-		return -1
-	}, name)
 }
 
 // take adopts h as the header, unless it lacks required columns.

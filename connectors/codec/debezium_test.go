@@ -70,7 +70,8 @@ func TestDebeziumChanges(t *testing.T) {
 		{"an event without a row", `{"before":null,"after":null,` + source + `,"op":"c"}`, `error: the event has no row after the change (after)`},
 		{"an update of the key", `{"before":{"id":6,"name":"x"},"after":` + row + `,"op":"u"}`, "7 \"Desk lamp\" 30.96\n- 6 null null"},
 		{"an update from a bad key", `{"before":{"id":"x"},"after":` + row + `,"op":"u"}`, `error: field id`},
-		{"a row without its key", `{"ID":7,"name":"x"}`, `error: field id of the table's key is null or missing; is it ID?`},
+		{"a row without its key", `{"name":"x"}`, `error: field id of the table's key is null or missing`},
+		{"a key in another spelling", `{"ID":7,"name":"x"}`, `error: field id is missing; is it ID?`},
 		{"a document", `[{"_id":"7"}]{"before":null,"after":"{}",` + source + `,"op":"c"}`, `error: the event holds a document as text, as the connector for MongoDB`},
 		{"Avro", "[\x00\x00\x00\x00\x01\x0e]\x00\x00\x00\x00\x02\x0e", `error: the value begins with the id of a schema in a registry`},
 		{"merged tables", `[{"id":7,"__dbz__physicalTableIdentifier":"eu"}]` + row, `error: the table's primary key is id, __dbz__physicalTableIdentifier, not id; add __dbz__physicalTableIdentifier to the schema`},
@@ -315,19 +316,16 @@ func BenchmarkDebeziumDecode(b *testing.B) {
 	}
 }
 
-// TestDebeziumWarnsOfFlattenedRows: a misspelt column of flattened rows was null without a warning.
-func TestDebeziumWarnsOfFlattenedRows(t *testing.T) {
-	for row, warns := range map[string]bool{
+// TestDebeziumFailsMisspeltFlattenedRows: a misspelt column of flattened rows was null without a warning.
+func TestDebeziumFailsMisspeltFlattenedRows(t *testing.T) {
+	for row, fails := range map[string]bool{
 		`{"id":7,"Name":"x"}`:                 true,
 		`{"id":7,"name":"x"}`:                 false,
 		`{"id":7,"name":"x","deleted":false}`: false,
 	} {
 		d := feedOf(t, "id: int64, name: string|null", "base64", "id")
-		if err := d.Decode([]byte(row)); err != nil {
-			t.Fatal(err)
-		}
-		if w := Warning(d); (w != "") != warns {
-			t.Errorf("%s: warning %q", row, w)
+		if err := d.Decode([]byte(row)); (err != nil) != fails || Warning(d) != "" {
+			t.Errorf("%s: got %v, and the warning %q", row, err, Warning(d))
 		}
 	}
 }

@@ -95,6 +95,9 @@ func buildDebeziumDecoder(schema *columnar.Schema, want, key, dates []string, li
 			return nil
 		}
 		sub := like.over(c)
+		for _, e := range whole.Entries() {
+			sub.alsoDeclared = append(sub.alsoDeclared, e.Name)
+		}
 		for i := range sub.fields {
 			sub.fields[i].inKey = slices.Contains(key, sub.fields[i].name)
 		}

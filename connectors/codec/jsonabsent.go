@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 )
 
-// An absent JSON field is null, not an error. But a misspelt name or an extra wrapping object looks
-// the same, so this file detects those mistakes from the keys that the rows do have.
+// An absent JSON field is null, not an error. But a column at the wrong depth looks the same, so this file
+// detects that mistake from the keys that the rows do have. jsonspelling.go handles misspelt names.
 
 // Warning implements Warner.
 func (d *jsonDecoder) Warning() string {
@@ -59,14 +59,11 @@ func (d *jsonDecoder) hint(f *jsonField) string {
 	if f.object > 0 && slices.Contains(d.objects[0].unknown(), f.name) {
 		return fmt.Sprintf("is it %s, with a dot in its name? Then declare it as %q, outside of %s", f.name, f.name, d.objects[f.object].name)
 	}
-	key, object := f.key, f.object
+	object := f.object
 	for d.objects[object].seen == 0 && object > 0 { // the object itself is elsewhere
-		key, object = d.objects[object].key, d.objects[object].parent
+		object = d.objects[object].parent
 	}
 	keys := d.objects[object].unknown()
-	if at := slices.IndexFunc(keys, func(other string) bool { return sameLetters(other, key) }); at >= 0 {
-		return fmt.Sprintf("is it %s? If so, use that name in the schema", keys[at])
-	}
 	if outer, inner, nested := strings.Cut(f.key, "."); nested && slices.Contains(keys, outer) {
 		return fmt.Sprintf("is it within %s? Then declare %s: {%s: %s}", outer, outer, inner, f.typ)
 	}

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestJSONColumnsMismatch: rows whose fields are spelt in another way, or that stand within
-// an object, were nulls without a word; and the error for columns that cannot be null
+// TestJSONColumnsMismatch: rows whose fields stand within
+// an object were nulls without a word; and the error for columns that cannot be null
 // advised to allow nulls.
 func TestJSONColumnsMismatch(t *testing.T) {
 	for _, test := range []struct {
@@ -16,8 +16,6 @@ func TestJSONColumnsMismatch(t *testing.T) {
 		{name: "as declared", rows: `{"id":"1","user_name":"x"}`},
 		{name: "left out", rows: `{"id":"1"}`, fail: "field user_name is missing; declare it string|null"},
 		{name: "left out, then there", rows: `{"id":"1"}` + "\n" + `{"id":"2","user_name":"x","UserName":"y"}`, fail: "declare it string|null"},
-		{name: "other case", rows: `{"ID":"1","user_name":"x"}`, warning: "no row has a field id; is it ID?", fail: "field id is missing; is it ID?"},
-		{name: "other marks", rows: `{"id":"1","userName":"x"}`, warning: "is it userName?", fail: "is it userName?"},
 		{name: "wrapped", rows: `{"count":1,"rows":[{"id":"1","user_name":"x"}]}`, warning: "none of the columns, but count, rows;", fail: "none of the columns, but count, rows;"},
 		{name: "an empty object", rows: `{}`, fail: "field id is missing; declare it string|null"},
 	} {
@@ -48,8 +46,6 @@ func TestJSONColumnsMismatch(t *testing.T) {
 func TestJSONMembersMismatch(t *testing.T) {
 	for _, test := range []struct{ schema, row, warning string }{
 		{"id: string, user.name: string|null", `{"id":"1","user":{"name":"x"}}`, "no row has a field user.name; is it within user? Then declare user: {name: string|null}"},
-		{"id: string, user: {name: string|null}", `{"id":"1","user":{"Name":"x"}}`, "no row has a field user.name; is it Name?"},
-		{"id: string, user: {name: string|null}", `{"id":"1","User":{"name":"x"}}`, "no row has a field user.name; is it User?"},
 		{"id: string, user: {name: string|null}", `{"id":"1","user.name":"x"}`, "no row has a field user.name; is it user.name, with a dot in its name? Then declare it as \"user.name\", outside of user"},
 		{"id: string, user: {name: string|null}", `{"id":"1","user":null}`, ""},
 	} {

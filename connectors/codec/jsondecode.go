@@ -45,6 +45,11 @@ type jsonDecoder struct {
 	omits   bool               // a value can be a placeholder; see debeziumtoast.go
 	omitted []*columnar.Buffer // the columns in which one was read as null
 
+	respellings  []*respelling
+	respelled    uint64   // the last row that had one
+	letters      []byte   // scratch for respellingOf
+	alsoDeclared []string // members of the row that the source declares, if the schema has only some
+
 	compared int    // the number of known keys when mismatch was computed
 	mismatch string // a warning about a column that no row has
 
@@ -84,6 +89,8 @@ type jsonObject struct {
 	seen   uint64 // the row in which it was last seen
 	null   uint64 // the row in which it was last null
 
+	respellings map[string]*respelling // by their letters
+
 	presence   *jsonPresence // usually nil
 	undeclared int           // the field that keeps the other members, or skipped
 }
@@ -109,7 +116,7 @@ func (d *jsonDecoder) over(c columns) *jsonDecoder {
 func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry) {
 	index := len(d.objects)
 	byName := map[string]int{}
-	o := jsonObject{name: key, key: key, parent: parent, byName: byName, undeclared: skipped}
+	o := jsonObject{name: key, key: key, parent: parent, byName: byName, respellings: map[string]*respelling{}, undeclared: skipped}
 	if parent > 0 {
 		o.name = d.objects[parent].name + "." + key
 	}
@@ -123,9 +130,11 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 			byName[e.Name] = skipped
 		case e.Column < 0:
 			byName[e.Name] = ^len(d.objects)
+			d.addRespelling(index, e.Name)
 			d.addObject(e.Name, index, e.Entries)
 		default:
 			byName[e.Name] = len(d.fields)
+			d.addRespelling(index, e.Name)
 			c := d.Schema.Columns[e.Column]
 			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.Cols[e.Column],
 				shortcut: d.shortcutFor(c.Type.Kind), unit: plausible[c.Type.Unit], zoned: !d.connect})
@@ -192,7 +201,7 @@ func (d *jsonDecoder) object(o *jsonObject, v []byte, p int) (_ int, err error) 
 
 		end := 0
 		if f := part.field; f == nil {
-			if part.object == nil {
+			if part.ignored {
 				end = jsonscan.SkipPlain(v, p)
 			}
 		} else if f.seen != d.row {
@@ -248,7 +257,12 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 	}
 	var field *jsonField
 	var object *jsonObject
-	if i, ok := o.byName[string(name)]; ok && i > skipped {
+	var respelled *respelling
+	i, ok := o.byName[string(name)]
+	if !ok {
+		respelled = d.respellingOf(o, name)
+	}
+	if ok && i > skipped {
 		field = &d.fields[i]
 	} else if i < skipped {
 		object = &d.objects[^i]
@@ -259,13 +273,18 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 	} else if !ok && d.watch.NewFields && len(d.unsampled) < maxUnsampled {
 		d.noteUnsampled(o, name)
 	}
-	return o.layout.learn(before, v[from:p], field, object), p, nil
+	part := o.layout.learn(before, v[from:p], field, object)
+	part.respelling, part.ignored = respelled, object == nil && respelled == nil
+	return part, p, nil
 }
 
 // member reads the value of a part, in any notation. A null counts as an empty object.
 func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err error) {
 	if p = jsonscan.SkipSpace(v, p); p == len(v) { // the part can be from a row with fewer spaces
 		return 0, at(p, jsonscan.ErrEnd)
+	}
+	if part.respelling != nil {
+		d.noteRespelling(part, v, p)
 	}
 	if f := part.field; f != nil && f.seen != d.row {
 		if f.kept != nil {
@@ -329,6 +348,11 @@ func (d *jsonDecoder) key(v []byte, p int) (name []byte, next int, err error) {
 
 // absent fills in the fields that the row does not have.
 func (d *jsonDecoder) absent() error {
+	if d.respelled == d.row {
+		if err := d.checkRespellings(); err != nil {
+			return err
+		}
+	}
 	for i := range d.fields {
 		f := &d.fields[i]
 		if f.seen == d.row {

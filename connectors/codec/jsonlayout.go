@@ -40,11 +40,14 @@ type layout struct {
 // layoutPart is the text before a value: a brace or comma, a key and a colon, with their spaces.
 type layoutPart struct {
 	matcher
-	next   *layoutPart // followed this one last time; never nil
-	field  *jsonField  // nil unless the value is a wanted column
-	object *jsonObject // nil unless it is an object that has some
-	chain  *layoutPart // in the same bucket
-	key    []byte      // with its quotes, as it is written
+	next    *layoutPart // followed this one last time; never nil
+	field   *jsonField  // nil unless the value is a wanted column
+	ignored bool        // if field is nil: object and respelling are nil too
+	object  *jsonObject // nil unless it is an object that has some
+	chain   *layoutPart // in the same bucket
+	key     []byte      // with its quotes, as it is written
+
+	respelling *respelling // nil unless the key is undeclared, and has the letters of a wanted one
 }
 
 // noPart matches no text.

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
+	"github.com/millrace/millrace/connectors/codec/internal/spelling"
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
@@ -273,9 +275,14 @@ func (c *compiler) record(to target, object columnar.Entry, name string, t *avro
 		constant := func(data []byte, t *avroschema.Type) step {
 			return step{op: opDefault, name: path, data: data, steps: appendStep(nil, c.part(to, member, path, t, others.field(member.Name, member.Name)))}
 		}
-		switch f, pin := match(member.Name, t, others.pinned); {
-		case f != nil:
+		f, pin := match(member.Name, t, others.pinned)
+		if f != nil {
 			read[f] = append(read[f], c.part(to, member, path, f.Type, others.field(member.Name, f.Name)))
+			continue
+		}
+		switch other := spelling.Other(member.Name, fieldNames(t), object.Entries); {
+		case other != "":
+			absent = append(absent, step{op: opFail, name: path, err: &diagnosis.Advised{Cause: fmt.Errorf("the record's schema lacks it, but has %s", other), Advice: spelling.Advice}})
 		case pin.Default != nil:
 			absent = append(absent, constant(pin.Default, pin.Type))
 		case member.Name == codec.TypeColumn:
@@ -297,6 +304,16 @@ func (c *compiler) record(to target, object columnar.Entry, name string, t *avro
 	}
 	c.count += len(t.Fields)
 	return step{op: opGroup, steps: append(steps, absent...)}
+}
+
+func fieldNames(t *avroschema.Type) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, f := range t.Fields {
+			if !yield(f.Name) {
+				return
+			}
+		}
+	}
 }
 
 // match returns the field of the writer's record that a name refers to, or nil, and that of the pinned

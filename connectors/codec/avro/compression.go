@@ -62,13 +62,27 @@ func decompressor(name string) (transform, error) {
 	return nil, fmt.Errorf("the file is compressed with %q; write it with deflate, snappy, zstandard, bzip2 or null", name)
 }
 
+// readBlock reads r to its end. It grows dst by hand, since append and bytes.Buffer would go far beyond maxBlock.
 func readBlock(dst []byte, r io.Reader) ([]byte, error) {
-	out := bytes.NewBuffer(dst[:0])
-	n, err := out.ReadFrom(io.LimitReader(r, maxBlock+1))
-	if n > maxBlock {
-		err = errBlockSize
+	const least = 64 << 10
+	for dst = dst[:0]; len(dst) <= maxBlock; {
+		if len(dst) == cap(dst) {
+			size := max(4*len(dst), least)
+			if size > maxBlock/4 {
+				size = maxBlock + 1
+			}
+			dst = append(make([]byte, 0, size), dst...)
+		}
+		n, err := r.Read(dst[len(dst):cap(dst)])
+		dst = dst[:len(dst)+n]
+		if err == io.EOF && len(dst) <= maxBlock {
+			return dst, nil
+		}
+		if err != nil && err != io.EOF {
+			return dst, err
+		}
 	}
-	return out.Bytes(), err
+	return nil, errBlockSize
 }
 
 // unsnappy reads a block that ends with the CRC-32 of its decompressed data.

@@ -282,3 +282,14 @@ func BenchmarkDecodeTenFields(b *testing.B) {
 		})
 	}
 }
+
+// A field that was renamed from price to Price read as null.
+func TestAFieldInAnotherSpellingFailsItsRow(t *testing.T) {
+	const schema = "{'type':'record','name':'R','fields':[{'name':'Price','type':'long'}]}"
+	if _, err := read(t, schema, "price: int64|null", []byte{2}); err == nil || !strings.Contains(err.Error(), "has Price") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := read(t, schema, "price: int64|null, Price: int64|null", []byte{2}); err != nil {
+		t.Error(err)
+	}
+}

@@ -3,9 +3,11 @@ package parquet
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/spelling"
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
@@ -23,11 +25,12 @@ type binder struct {
 
 // column returns the assembler of a column that lies within a row or an element. prefix names that
 // element, for messages.
-func (b *binder) column(within *node, c columnar.Column, prefix string) (assembler, error) {
+func (b *binder) column(within *node, schema *columnar.Schema, c columnar.Column, prefix string) (assembler, error) {
 	name, path := prefix+c.Name, c.Path()
 	if path == nil && c.Name != "" {
 		path = []string{c.Name}
 	}
+	declared := schema.Entries()
 	for _, step := range path {
 		if within.holdsOnlyNulls() {
 			return b.missing(name, c.Type, step, within)
@@ -37,7 +40,13 @@ func (b *binder) column(within *node, c columnar.Column, prefix string) (assembl
 		}
 		member := within.member(step)
 		if member == nil {
+			if other := spelling.Other(step, slices.Values(memberNames(within)), declared); other != "" {
+				return nil, &codec.SetupError{Problem: fmt.Sprintf("the file has no column %s, but it has %s", name, other), Fix: spelling.Advice}
+			}
 			return b.missing(name, c.Type, step, within)
+		}
+		if i := slices.IndexFunc(declared, func(e columnar.Entry) bool { return e.Name == step }); i >= 0 {
+			declared = declared[i].Entries
 		}
 		within = member
 	}
@@ -49,12 +58,15 @@ func (b *binder) missing(name string, t columnar.Type, step string, within *node
 		b.absent = append(b.absent, name)
 		return nullAssembler{}, nil
 	}
-	var known []string
-	for _, member := range within.children {
-		known = append(known, member.name)
-	}
-	return nil, &codec.SetupError{Problem: fmt.Sprintf("the file has no column %s (%s)", name, spec.DidYouMean(step, known)),
+	return nil, &codec.SetupError{Problem: fmt.Sprintf("the file has no column %s (%s)", name, spec.DidYouMean(step, memberNames(within))),
 		Fix: fmt.Sprintf("correct the name, or declare it %s|null if only some files have it", t)}
+}
+
+func memberNames(n *node) (names []string) {
+	for _, member := range n.children {
+		names = append(names, member.name)
+	}
+	return names
 }
 
 func (b *binder) value(name string, t columnar.Type, n *node) (assembler, error) {
@@ -107,7 +119,7 @@ func (b *binder) list(name string, t columnar.Type, n *node) (assembler, error) 
 		prefix += "."
 	}
 	for _, c := range element.Columns {
-		column, err := b.column(within, c, prefix)
+		column, err := b.column(within, element, c, prefix)
 		if err != nil {
 			return nil, err
 		}

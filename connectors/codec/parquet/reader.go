@@ -82,7 +82,7 @@ func bindReader(f *file, schema *columnar.Schema, want []string, cfg spec.Config
 	for _, c := range schema.Columns {
 		var a assembler = nullAssembler{}
 		if want == nil || slices.Contains(want, c.Name) {
-			a, err = b.column(f.root, c, "")
+			a, err = b.column(f.root, schema, c, "")
 			faults = append(faults, err)
 		}
 		r.add(a, c.Type)

@@ -325,3 +325,13 @@ func TestALargeChunkIsReadInWindowsAndSurvivesAnOutage(t *testing.T) {
 		t.Errorf("row %d is %v", row, got.Cols[0])
 	}
 }
+
+// A column that was renamed from price to Price read as null.
+func TestAColumnInAnotherSpellingIsRefused(t *testing.T) {
+	data := write("snappy", batchOf("Price: int64", `{"Price":1}`))
+	_, err := read(data, "price: int64|null", spec.Config{})
+	expectError(t, err, "no column price, but it has Price")
+	if _, err := read(data, "price: int64|null, Price: int64|null", spec.Config{}); err != nil {
+		t.Error(err)
+	}
+}

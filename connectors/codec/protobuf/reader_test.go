@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -248,4 +249,15 @@ func BenchmarkDecode(b *testing.B) {
 		d, row := must(f.NewDecoder(must(columnar.ParseSchema(flatSchema)), nil, registrytest.Config(nil))), []byte(flatRow)
 		run(b, d, func() error { return d.Decode(row) })
 	})
+}
+
+// A column price read as null from a message with the field Price.
+func TestAFieldInAnotherSpellingFailsItsRow(t *testing.T) {
+	topic := newTopic(t)
+	topic.add(`syntax = "proto3"; message M { int64 price = 1; }`)
+	d := topic.decoder("price: int64|null", nil)
+	renamed := topic.add(`syntax = "proto3"; message M { int64 Price = 2; }`)
+	if got := rowOf(d, framed(renamed, payload(renamed, "M", "Price: 1"))); !strings.Contains(got, "which has Price") {
+		t.Errorf("got %s", got)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
+	"github.com/millrace/millrace/connectors/codec/internal/spelling"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -65,6 +66,12 @@ func (p *planner) steps(path string, m, pinned *message, entries []columnar.Entr
 			steps = append(steps, step{name: e.Name, unset: constant(cols[e.Column], string(m.FullName()))})
 			continue
 		}
+		if other := m.respelled(e.Name, f, entries); other != "" {
+			why := fmt.Sprintf("is not in the writer's schema, which has %s; %s", other, spelling.Advice)
+			p.blame(join(path, e.Name), e, why)
+			steps = append(steps, step{name: e.Name, unset: fail(errors.New("it " + why))})
+			continue
+		}
 		if f == nil {
 			p.blame(join(path, e.Name), e, registered.NoField)
 			steps = append(steps, step{name: e.Name, unset: p.missing(join(path, e.Name), pin, e, cols)})
@@ -78,6 +85,20 @@ func (p *planner) steps(path string, m, pinned *message, entries []columnar.Entr
 		steps, fields = append(steps, st), append(fields, f)
 	}
 	return newTable(fields), steps
+}
+
+// respelled returns the field that has a column's name in another spelling, unless the column has found its own field.
+func (m *message) respelled(name string, found *field, declared []columnar.Entry) string {
+	if found != nil {
+		return ""
+	}
+	var names []string
+	for _, f := range m.fields {
+		if !slices.ContainsFunc(declared, func(e columnar.Entry) bool { return e.Name == f.JSONName() }) {
+			names = append(names, string(f.Name()))
+		}
+	}
+	return spelling.Other(name, slices.Values(names), declared)
 }
 
 func (s *scanner) run(t *table, steps []step) read {
