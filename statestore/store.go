@@ -79,7 +79,7 @@ type Store struct {
 	blocks    pebbleCache // the budget's
 	health    *health
 	reclaimer reclaimer
-	fs        vfs.FS
+	fs        *retryFS
 	dir       string
 	total     int32 // state partitions of the pipeline
 	forked    bool  // see Fork
@@ -119,12 +119,15 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
-	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, maxDrop: maxDropRows, owned: map[int32]*Task{},
+	patient := &retryFS{FS: o.FS, logger: o.Logger}
+	o.FS = patient
+	s := &Store{lock: lock, fs: patient, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, minFile: minFileBytes, maxDrop: maxDropRows, owned: map[int32]*Task{},
 		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.size.Load(), o.MemTableBytes)}
 	if err := s.open(o); err != nil {
 		s.budget.blocks.close(s.memTable)
 		return nil, errors.Join(err, lock.Close())
 	}
+	patient.waits.Store(true)
 	return s, nil
 }
 
@@ -289,6 +292,7 @@ func (s *Store) MemoryBytes() (used, limit int64) { return s.budget.MemoryBytes(
 // Close releases the directory. Tasks must be idle. Unflushed checkpoints may be lost,
 // as in a crash, and are recovered from the changelog. Close may be called twice.
 func (s *Store) Close() error {
+	s.fs.waits.Store(false)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
