@@ -3,9 +3,11 @@ package millrace
 import (
 	"context"
 	"log/slog"
+	"net"
 	"net/http"
 
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/internal/run/embedded"
 	"github.com/millrace/millrace/log/client"
@@ -41,11 +43,17 @@ func (p *Pipeline) Run(ctx context.Context) error { return p.worker.Run(ctx) }
 func (p *Pipeline) Close() error { return p.worker.Close() }
 
 // Handler serves /readyz, /livez, /metrics and the console, as --admin-listen of `millrace run` does, except for queries. Serve it at the root of
-// a listener, or under a path with http.StripPrefix. /readyz answers 200 from the end of the pipeline's start to the end of Run.
+// a listener, or under a path with http.StripPrefix; see [LimitConnections]. /readyz answers 200 from the end of the pipeline's start to the end of Run.
 //
 // Health and metrics need no login. The console, which can also change topics and pause the pipeline, needs none only for
 // a request over loopback, and if the brokers need none. Otherwise it needs the token of [Advertise], and from other machines TLS.
 func (p *Pipeline) Handler() http.Handler { return p.worker.Handler() }
+
+// LimitConnections returns a TCP listener for the program's own HTTP server, whose connections share one budget with those of
+// all `http_server` sources: a quarter of the limit on open files. Without it, silent connections can take the files
+// that pipelines need. At the limit a new connection closes an old one, except during an authorized request to
+// [Pipeline.Handler]. Apply it before TLS.
+func LimitConnections(l net.Listener) net.Listener { return httpguard.Limit(l) }
 
 // Send gives rows to a source with the verb `app`, and returns nil once they are durable. T needs a field for each column of
 // the source's schema. Send waits until the pipeline runs, and while the source has reached its max_backlog.

@@ -68,6 +68,7 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		l.refuse(w, r, err)
 		return
 	}
+	defer httpguard.Authorized(r)()
 	if caller.Reader && !route.Readers {
 		api.Fail(w, access.ErrReadsTablesOnly)
 		return

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry/internal/catalog"
 	"github.com/millrace/millrace/registry/internal/store"
@@ -76,6 +77,7 @@ func (r *Registry) Handler(a Access) http.Handler {
 		if who, err := g.admit(req.WithContext(ctx)); err != nil {
 			respond(w, nil, err)
 		} else {
+			defer httpguard.Authorized(req)()
 			r.serve(w, req, who)
 		}
 	})

@@ -48,7 +48,7 @@ func serve(listen, brokers, data string) error {
 	server, served := &http.Server{Handler: routes(p), ReadHeaderTimeout: 5 * time.Second}, make(chan error, 1)
 	go func() {
 		defer stop()
-		served <- server.Serve(listener)
+		served <- server.Serve(millrace.LimitConnections(listener))
 	}()
 	err = errors.Join(p.Run(ctx), p.Close(), server.Shutdown(context.Background()))
 	if failed := <-served; failed != http.ErrServerClosed {

@@ -141,7 +141,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	a := &Admin{listener: l, sqlListener: sqlListener, certificates: certificates, fileTokens: tokens, done: make(chan struct{})}
+	a := &Admin{listener: httpguard.Limit(l), sqlListener: sqlListener, certificates: certificates, fileTokens: tokens, done: make(chan struct{})}
 	a.advertise = pipeview.Origin(f.advertise)
 	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed(), AllowedOrigins: origins, Queries: queries}
 	if certificates != nil {

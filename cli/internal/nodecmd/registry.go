@@ -150,6 +150,7 @@ func (s *registryServer) listen(logger *slog.Logger) error {
 	} else if err != nil {
 		return fmt.Errorf("--registry-listen: %w", err)
 	}
+	l = httpguard.Limit(l)
 	url := "http://" + l.Addr().String()
 	if s.server.TLSConfig != nil {
 		l, url = tls.NewListener(l, s.server.TLSConfig), "https://"+l.Addr().String()

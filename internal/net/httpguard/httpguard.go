@@ -1,5 +1,5 @@
-// Package httpguard holds the checks that the node's HTTP servers share: where a request comes from, and
-// how many passwords are being checked.
+// Package httpguard holds the checks that the node's HTTP servers share: where a request comes from,
+// how many passwords are being checked, and how many connections are open.
 package httpguard
 
 import (
