@@ -80,10 +80,8 @@ func TestRunTwice(t *testing.T) {
 	path := file(t, "copy.yaml", fmt.Sprintf(copyPipeline, in, out))
 	first := millrace(t, "", "run", path, "--listen", "none")
 	first.want(t, 0, "2 rows in", "this run saved no state")
-	if strings.Contains(first.stderr, "is not empty") {
-		t.Errorf("warned of nothing:\n%s", first.stderr)
-	}
-	millrace(t, "", "run", path, "--listen", "none").want(t, 0, out+" is not empty, and this run appends all its results")
+	millrace(t, "", "run", path, "--listen", "none").want(t, 1, out+" has the results of an earlier run", "--drop-state")
+	millrace(t, "", "run", path, "--listen", "none", "--drop-state", "all").want(t, 0, "2 rows in")
 	if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
@@ -124,8 +122,9 @@ func TestAdviceToReadAgainWorksWithBrokers(t *testing.T) {
 		return millrace(t, "", "run", file(t, "copy.yaml", text), "--brokers", addr)
 	}
 	run(text).want(t, 0, "1 row in")
-	run(text).want(t, 0, "0 rows in", "to read it again, rename the pipeline, or use `millrace pipeline rewind ", " --to earliest` with the run's --data or --brokers\n")
-	run(strings.Replace(text, "pipeline: copy", "pipeline: again", 1)).want(t, 0, "1 row in")
+	run(text).want(t, 0, "0 rows in", "to read it again, use `millrace pipeline rewind ", " --to earliest` with the run's --data or --brokers\n")
+	millrace(t, "", "pipeline", "rewind", file(t, "copy.yaml", text), "--to", "earliest", "--brokers", addr, "--yes").want(t, 0)
+	run(text).want(t, 0, "1 row in")
 }
 
 // A run on brokers resumed, but said that it appends all its results again.

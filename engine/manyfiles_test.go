@@ -160,11 +160,13 @@ func TestFinishedFilesAreClosedAndStillNoticed(t *testing.T) {
 		s.write("packed.gz", 0)
 		s.write("empty", 0)
 		check("growth")
-		s.write("../next", 0)
-		s.rename("../next", "f1x")
-		s.must(os.Truncate(s.path("f2x"), 0))
-		s.write("f2x", 0)
-		check("replacements")
+		if follow { // otherwise they stop the run
+			s.write("../next", 0)
+			s.rename("../next", "f1x")
+			s.must(os.Truncate(s.path("f2x"), 0))
+			s.write("f2x", 0)
+			check("replacements")
+		}
 		s.write("f3x", 0)
 		s.rename("f3x", "moved")
 		s.rename("f4x", "later")

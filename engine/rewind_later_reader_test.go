@@ -17,13 +17,22 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// remove stops a pipeline, and deletes it.
+// remove stops a pipeline, and deletes it. Its next runs may append to the results that stay.
 func (c *chainSite) remove(name string) {
 	c.t.Helper()
 	c.stop(name)
 	d, err := PlanDeletion(c.t.Context(), c.cluster, name, "")
 	c.must(err)
 	c.must(d.Run(c.t.Context(), func() error { return nil }))
+	tune := c.tune
+	c.tune = func(o *Options) {
+		if tune != nil {
+			tune(o)
+		}
+		if o.Graph.Name == name && o.State == nil {
+			o.State = &StatePolicy{Drop: []string{"out", "windows"}}
+		}
+	}
 }
 
 // A pipeline that began to read a topic after a rewind counted the bad rows and the right ones.

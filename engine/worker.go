@@ -175,6 +175,9 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 	if err == nil {
 		err = w.checkSetup(ctx)
 	}
+	if err == nil {
+		err = w.checkFreshStart(ctx)
+	}
 	if err != nil && !errors.Is(err, upgrade.ErrNewlyBroken) {
 		return err
 	}

@@ -19,7 +19,7 @@ func TestWebhook(t *testing.T) {
 	t.Parallel()
 	shown, orders := blocks(t, "webhook/README.md", ""), testseed.FreeAddress(t)
 	self, _ := os.Executable()
-	cmd := exec.CommandContext(testwait.Context(t), self, append(strings.Fields(shown[0][1])[1:], "--listen", "none", "--admin-listen", "none")...)
+	cmd := exec.CommandContext(testwait.Context(t), self, append(strings.Fields(shown[0][1])[1:], "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")...)
 	var said transcript
 	cmd.Args[0], cmd.Dir, cmd.Stderr = "millrace", "webhook", &said
 	cmd.Env = append(os.Environ(), "ORDERS_ADDRESS="+orders, "HOOK_ADDRESS="+testseed.FreeAddress(t))

@@ -49,6 +49,14 @@ func archivedNameOf(base, name string) (added string, ok bool) {
 
 func isCompressedName(path string) bool { return textform.TrimCompressedExt(path) != path }
 
+// trimArchiveExt removes the extension of any compression, readable or not.
+func trimArchiveExt(path string) string {
+	if ext := filepath.Ext(path); slices.Contains(unreadableExts, ext) {
+		return strings.TrimSuffix(path, ext)
+	}
+	return textform.TrimCompressedExt(path)
+}
+
 // subfolders returns the folders directly within f.
 func (f *folder) subfolders() []*folder {
 	if f.within == nil {

@@ -88,8 +88,14 @@ func TestASecondRunReadsOnlyNewContainers(t *testing.T) {
 	r.Expect("1")
 	putSettled(t, dir, "a.pq", parquetOf(t, 2))
 	putSettled(t, dir, "b.pq", parquetOf(t, 3))
+	r.ExpectStop("b.pq was replaced after it was read")
+	r.AcceptGap(true)
 	r.Expect("2")
 	r.Await("replaced after it was read")
+	r.AcceptGap(false)
+	r.Expect()
+	move(t, dir, "b.pq", "c.pq")
+	r.Expect("3")
 }
 
 func TestARowIsReadAgainOnlyIfItIsTheLetters(t *testing.T) {

@@ -15,6 +15,7 @@ var (
 	_ connector.PausingReader = (*replayReader)(nil)
 
 	_ connectors.ConcurrentSink = (*sink)(nil)
+	_ connector.AppendingSink   = (*sink)(nil)
 
 	_ connectors.Replayer        = (*source)(nil)
 	_ connectors.Resumer         = (*source)(nil)

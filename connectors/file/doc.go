@@ -18,13 +18,13 @@
 //
 //   - Registration and planning: file.go, contract.go, record.go.
 //   - Finding a source's files: source.go, match.go, listing.go, folder.go.
-//   - Positions, and recognizing files: position.go, identity.go, history.go, renamed.go, forgotten.go, returned.go.
+//   - Positions, and recognizing files: position.go, identity.go, rewritten.go, history.go, renamed.go, forgotten.go, returned.go.
 //   - Reading and decoding: reader.go, lines.go, textreader.go, content.go, onecolumn.go, readahead.go, pipe.go.
 //   - Log rotation: rotation.go, copies.go, archived.go, outdated.go.
 //   - Patterns with many files, and their descriptors: shared.go, kept.go, departed.go, descriptors.go.
 //   - Files that are read as a table: table.go, emptied.go.
 //   - Replays, and the text of failed rows: replay.go, redecode.go, finder.go, originals.go.
-//   - The sink: sink*.go, sidefiles.go, output.go, newpath.go.
+//   - The sink: sink*.go, sidefiles.go, output.go, newpath.go, results.go.
 //   - Outputs that earlier versions have left: continue.go, mark.go.
 //   - Compression and operating systems: compress.go, system_*.go, birthtime_*.go.
 //

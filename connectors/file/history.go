@@ -12,7 +12,7 @@ import (
 // A history that is not empty precedes the split's position:
 //
 //	version  forgotten  count  ends
-//	1 byte   8          8      81 bytes each: a position without past
+//	1 byte   8          8      81 bytes each: a position without digest and past
 type history struct {
 	ends      []position // where each file was left, oldest first
 	forgotten int64      // lines of files that are no longer listed
@@ -36,7 +36,7 @@ func (h *history) add(end position, kept int) {
 	if end.isStart() {
 		return
 	}
-	end.past = nil
+	end.past, end.digest = nil, digest{}
 	h.ends = append(h.ends, end)
 	for len(h.ends) > min(kept+spareHistory, maxHistory) {
 		h.forgotten += h.ends[0].lines()

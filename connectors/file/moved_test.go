@@ -95,8 +95,7 @@ func TestAReplacedContainerIsNoticedAndReadUnderANewName(t *testing.T) {
 	if err := os.Chtimes(dir+"/t/a", before.ModTime(), before.ModTime()); err != nil {
 		t.Fatal(err)
 	}
-	r.Await("replaced after it was read")
-	r.Stop()
+	r.ExpectStop("replaced after it was read")
 	move(t, dir, "t/a", "t/b")
 	r.Expect("2")
 }

@@ -58,6 +58,14 @@ func openError(path string, err error) error {
 	return fmt.Errorf("open the file to write: %w%s", err, advice)
 }
 
+// outage marks a lack of descriptors as transient. It passes, and says nothing about the output.
+func outage(err error) error {
+	if vfs.OutOfFiles(err) {
+		return connectors.Transient(fmt.Errorf("%w; if that lasts, raise the limit on open files (ulimit -n, LimitNOFILE)", err))
+	}
+	return err
+}
+
 // measure updates size.
 func (o *output) measure() error {
 	info, err := o.Stat()

@@ -7,21 +7,23 @@ import (
 
 // position is where the next row of a split begins.
 //
-//	version  offset  line  skip  cut  file      past
-//	1 byte   8       8     8     8    48 bytes  48 bytes each
+//	version  offset  line  skip  cut  digest  file      past
+//	1 byte   8       8     8     8    16      48 bytes  48 bytes each
 //
-// Numbers are big endian. An identity is read, inode, birthTime, mtime, head and tail; version 1
-// had no birthTime. Legacy positions have 16 bytes, offset and line, and identify files by name.
+// Numbers are big endian. A digest is length, sum and ending; only version 6 has it, and version 2 is the same without one.
+// An identity is read, inode, birthTime, mtime, head and tail; version 1 had no birthTime.
+// Legacy positions have 16 bytes, offset and line, and identify files by name.
 //
 // Version 3 covers all files of a tableSource; a stream source treats it as the start. Version 4 is
-// a history followed by a version 2 position, and version 5 is a summary.
+// a history followed by a position, and version 5 is a summary.
 type position struct {
 	offset int64 // in the file's content
 	line   int64 // newlines before the position
 	skip   int64 // decoded bytes after offset, if the text is transcoded
 	cut    int64 // length of the unterminated row already read here, or 0
 
-	file identity // identifies the file
+	file   identity // identifies the file
+	digest digest
 	// past lists the split's finished files that still match the pattern under their new names.
 	past []identity
 
@@ -31,6 +33,8 @@ type position struct {
 const (
 	positionVersion = 2
 	tableVersion    = 3
+	digestVersion   = 6
+	digestBytes     = 16
 	positionFixed   = 1 + 4*8
 	identityBytes   = 6 * 8
 )
@@ -50,13 +54,19 @@ func (p position) lines() int64 {
 }
 
 func (p position) bytes() []byte {
-	return p.append(make([]byte, 0, positionFixed+identityBytes*(1+len(p.past))))
+	return p.append(make([]byte, 0, positionFixed+digestBytes+identityBytes*(1+len(p.past))))
 }
 
 func (p position) append(b []byte) []byte {
+	version := len(b)
 	b = append(b, positionVersion)
 	for _, v := range []int64{p.offset, p.line, p.skip, p.cut} {
 		b = binary.BigEndian.AppendUint64(b, uint64(v))
+	}
+	if d := p.digest; d.length > 0 {
+		b[version] = digestVersion
+		b = binary.BigEndian.AppendUint64(b, uint64(d.length))
+		b = binary.BigEndian.AppendUint64(b, uint64(d.sum)<<32|uint64(d.ending))
 	}
 	b = p.file.append(b)
 	for _, id := range p.past {
@@ -77,17 +87,25 @@ func parsePosition(b []byte) (position, error) {
 	if len(b) > 0 && b[0] == 1 {
 		size -= 8
 	}
-	switch rest := len(b) - positionFixed; {
+	rest, hasDigest := len(b)-positionFixed, len(b) > 0 && b[0] == digestVersion
+	if hasDigest {
+		rest -= digestBytes
+	}
+	switch {
 	case len(b) == 0 || b[0] == tableVersion && len(b) == tablePositionBytes:
 		return position{}, nil
 	case len(b) == 16:
 		offset := int64(next(&b))
 		return position{offset: offset, file: identity{read: offset}, line: int64(next(&b)), old: true}, nil
-	case rest < size || rest%size != 0 || b[0] == 0 || b[0] > positionVersion:
+	case rest < size || rest%size != 0 || b[0] == 0 || b[0] > positionVersion && !hasDigest:
 		return position{}, fmt.Errorf("position %x is not a file position; was it written by a newer version?", b)
 	}
 	b = b[1:]
 	p := position{offset: int64(next(&b)), line: int64(next(&b)), skip: int64(next(&b)), cut: int64(next(&b))}
+	if hasDigest {
+		length, sums := next(&b), next(&b)
+		p.digest = digest{int64(length), uint32(sums >> 32), uint32(sums)}
+	}
 	p.file = parseIdentity(&b, size)
 	for len(b) > 0 {
 		p.past = append(p.past, parseIdentity(&b, size))

@@ -135,7 +135,7 @@ func TestTextThatWasReadAheadIsDroppedWithItsFile(t *testing.T) {
 		}
 	}
 	put(t, dir, "f", "{\"n\":2}\n")
-	if got, err := r.Read(t.Context()); err != nil || !slices.Equal(describe(got), []string{"1 2"}) {
+	if got, err := r.Read(t.Context()); err == nil || !strings.Contains(err.Error(), "written again") {
 		t.Errorf("read %+v and %v after the file was rewritten", got, err)
 	}
 }

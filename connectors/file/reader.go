@@ -138,7 +138,10 @@ func (r *reader) lost(id identity) {
 	if id.read == 0 {
 		return // nothing suggests that the file had content
 	}
-	r.source.env.Lose("file_gone", 0, fmt.Sprintf("the file that was read before is gone or was rewritten, with any rows after its first %d bytes: %s; "+
+	if r.in != nil && r.at.file == id {
+		return // it continues in a new version, which skipChanges has reported
+	}
+	r.source.env.Lose("file_gone", 0, fmt.Sprintf("the file that was read before is gone or was replaced, with any rows after its first %d bytes: %s; "+
 		"keep files until they have been read", id.read, r.path))
 }
 
@@ -179,6 +182,11 @@ func (r *reader) enterFound(files *folder, path string, at position) error {
 	in, err := files.open(path)
 	if err != nil {
 		return err
+	}
+	if path == r.path && !r.source.rescans {
+		if at, err = r.checkDigest(in, at); err != nil {
+			return errors.Join(err, in.Close())
+		}
 	}
 	return r.begin(in, at)
 }

@@ -74,6 +74,7 @@ func TestReplayGivesOnlyWhatWasRead(t *testing.T) {
 
 func TestReplayCountsForgottenFiles(t *testing.T) {
 	r := newRuns(t, "app.log")
+	r.acceptGap = true
 	for i := range 20 {
 		put(t, r.dir, "app.log", fmt.Sprintln(i))
 		r.run()

@@ -61,13 +61,25 @@ func (r *reader) leave(files *folder, cut bool) (bool, error) {
 	if !cut || err != nil {
 		return on, err
 	}
-	if !on {
-		err = r.switchTo(files, r.path, at.past) // emptied, by hand perhaps
+	switch {
+	case !on && !files.seen[r.path].filled: // emptied, by hand or for the next export
+		r.awaitText(at)
+	case !on:
+		err = r.switchTo(files, r.path, at.past)
 	}
 	if err == nil {
 		r.lost(at.file)
 	}
 	return true, err
+}
+
+// awaitText closes the file but keeps its position, with which the next text at the path is compared.
+func (r *reader) awaitText(at position) {
+	r.queue.Stop()
+	_ = r.in.Close() // it was only read
+	r.textReader = textReader{shrink: r.shrink, at: at, buf: r.buf[:0]}
+	r.rows.SingleLine = false
+	r.final = nil
 }
 
 // switchTo adds the current file to the history and starts the file at path.
@@ -141,6 +153,9 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		}
 		if holder, ok := holders[path]; ok && holder != r.path {
 			continue
+		}
+		if path == r.path {
+			return true, r.enterAtPath(files, from, past)
 		}
 		return true, r.switchTo(files, path, past)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // runs is a pipeline that is run again and again over the files of a folder: it keeps
@@ -26,6 +27,7 @@ type runs struct {
 	dir, path string
 	format    string
 	committed map[string][]byte
+	acceptGap bool
 	log       bytes.Buffer // of all runs
 }
 
@@ -39,7 +41,8 @@ func (r *runs) source(follow bool) connectors.Source {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	s, err := plan.New(connectors.Env{Dir: r.dir, Logger: slog.New(slog.NewTextHandler(&r.log, nil))}, nil)
+	env := connectors.Env{Pipeline: "p", Dir: r.dir, Logger: slog.New(slog.NewTextHandler(&r.log, nil))}
+	s, err := plan.New(env.WithService(connector.GapConsent(func() bool { return r.acceptGap })), nil)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -224,14 +227,21 @@ func TestBetweenRuns(t *testing.T) {
 			r.must(os.Remove(r.file("app.log")))
 			r.write("app.log", "a", "b", "c")
 		}, want: "c"},
-		{name: "deleted, and another one", change: func(r *runs) {
+		{name: "deleted, and another one, with --accept-gap", change: func(r *runs) {
+			r.acceptGap = true
 			r.must(os.Remove(r.file("app.log")))
 			r.write("app.log", "new")
 		}, want: "new", warns: "are lost"},
-		{name: "cut and written again, to more than before", change: func(r *runs) {
+		{name: "cut and written again, to more than before, with --accept-gap", change: func(r *runs) {
+			r.acceptGap = true
 			r.must(os.Truncate(r.file("app.log"), 0))
 			r.write("app.log", "one", "two", "three")
 		}, want: "one two three", warns: "are lost"},
+		{name: "rotated, and compressed in an unknown way", change: func(r *runs) {
+			r.must(os.Remove(r.file("app.log")))
+			r.write("app.log.1.xz", "packed")
+			r.write("app.log", "new")
+		}, want: "new", warns: "are lost"},
 		{name: "an unfinished line, finished", change: func(r *runs) {
 			r.must(os.WriteFile(r.file("app.log"), []byte("a\nb\nc"), 0o644))
 			if got := r.run(); got != "c" {
@@ -461,6 +471,11 @@ func TestPositionBytes(t *testing.T) {
 	got, err := parsePosition(at.bytes())
 	if err != nil || fmt.Sprint(got) != fmt.Sprint(at) {
 		t.Errorf("%v came back as %v, %v", at, got, err)
+	}
+	summed := at
+	summed.digest = digest{16, 17, 18}
+	if got, err := parsePosition(summed.bytes()); err != nil || fmt.Sprint(got) != fmt.Sprint(summed) {
+		t.Errorf("%v came back as %v, %v", summed, got, err)
 	}
 	first := slices.Delete(at.bytes(), positionFixed+2*8, positionFixed+3*8) // as version 1 wrote it
 	first = slices.Delete(first, len(first)-4*8, len(first)-3*8)

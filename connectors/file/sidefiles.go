@@ -58,6 +58,9 @@ func (s sideFiles) create(number uint64) (f *os.File, err error) {
 			break
 		}
 	}
+	if vfs.OutOfFiles(err) {
+		return nil, outage(fmt.Errorf("stage rows for %s: %w", s.output, err))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("stage rows for %s: %w; the sink needs to create files in the output's directory", s.output, err)
 	}

@@ -155,7 +155,8 @@ func (s *sink) appendLines(lines []byte) (err error) {
 }
 
 // Prepare implements connectors.StagedSink.
-func (s *sink) Prepare(context.Context, uint64) ([]byte, error) {
+func (s *sink) Prepare(context.Context, uint64) (_ []byte, err error) {
+	defer func() { err = outage(err) }()
 	if s.open == nil {
 		return nil, nil
 	}
@@ -208,7 +209,8 @@ func (s *sink) seal(out *output) (h handle, err error) {
 }
 
 // Commit implements connectors.StagedSink.
-func (s *sink) Commit(_ context.Context, b []byte) error {
+func (s *sink) Commit(_ context.Context, b []byte) (err error) {
+	defer func() { err = outage(err) }()
 	if err := s.setLast(b); err != nil {
 		return err
 	}
@@ -220,7 +222,8 @@ func (s *sink) Commit(_ context.Context, b []byte) error {
 }
 
 // Recover implements connectors.StagedSink.
-func (s *sink) Recover(_ context.Context, last []byte) error {
+func (s *sink) Recover(_ context.Context, last []byte) (err error) {
+	defer func() { err = outage(err) }()
 	if err := errors.Join(s.discard(), s.setLast(last)); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ type sinkPlan struct {
 	// named is the format of the extension, if it replaces the default. Only the state can tell whether it applies.
 	named       *rowFormat
 	compression *textform.Compression // of a new file; nil for none
+	columns     []string              // the names at the top of a row
 	warnings    spec.Errors
 }
 
@@ -40,6 +41,9 @@ func planSink(in connectors.SinkInput) (_ *connectors.SinkPlan, err error) {
 	p, extension := &sinkPlan{stated: path.Text}, textform.ExtensionOf(path.Text)
 	if p.given, err = newRowFormat(in.Format, in.Config, in.Schema); err != nil {
 		return nil, err
+	}
+	for _, e := range in.Schema.Entries() {
+		p.columns = append(p.columns, e.Name)
 	}
 	switch c := extension.Compression; {
 	case c != nil && c.NewCompressor == nil:

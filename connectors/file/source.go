@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/internal/text/glob"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -29,6 +30,7 @@ type sourceOptions struct {
 	name          string
 	path          string // as configured
 	follow        bool
+	rescans       bool // it reads a file of a table, which is read again after any change
 	maxLine       int
 	encoding      encoding.Encoding // for text without a byte order mark; nil: UTF-8
 	decoder       func() (codec.Decoder, error)
@@ -377,6 +379,8 @@ func explain(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("file %s: %w: the current user may not read it; grant read access (chmod, or add the user to the file's group)", path, err)
+	case vfs.OutOfFiles(err):
+		err = connectors.Transient(err)
 	case isMissing(err):
 		return fmt.Errorf("file %s no longer exists: restore it, or start the pipeline under another name", path)
 	}

@@ -184,6 +184,7 @@ func (r *tableReader) readFile(ctx context.Context, path string) (_ *connectors.
 	if r.in == nil {
 		o, env := r.sourceOptions, r.env
 		o.path, env.Dir = path, "" // the path is already resolved
+		o.rescans = true
 		if r.inner, err = newSource(o, env); err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package file
 
 import (
 	"errors"
+	"hash/crc32"
 	"io"
 	"math/bits"
 	"os"
@@ -30,7 +31,8 @@ type textReader struct {
 	broken error  // set if the content ended prematurely
 
 	ahead  int64  // content bytes read
-	recent []byte // the last tailBytes of those
+	recent []byte // the last endingBytes of those
+	digest digest // of those, and of any more that an earlier reader has read
 	mtime  int64  // the file's modification time at that read, in microseconds
 
 	queue readahead.Queue // may hold content beyond ahead
@@ -53,12 +55,19 @@ func shrinkFor(splits int64) uint { return min(uint(bits.Len64(uint64(max(splits
 // begin switches to another file. The caller must call seek once the form is known.
 func (t *textReader) begin(in *input, at position) {
 	t.queue.Stop()
-	*t = textReader{shrink: t.shrink, in: in, at: at, buf: t.buf[:0], mtime: in.info.ModTime().UnixMicro()}
+	*t = textReader{shrink: t.shrink, in: in, at: at, digest: at.digest, buf: t.buf[:0], mtime: in.info.ModTime().UnixMicro()}
 }
 
 // seek goes to a position in the file.
 func (t *textReader) seek(at position) error {
-	near := make([]byte, min(at.offset, tailBytes))
+	size := int64(tailBytes) // a pipe keeps no more
+	if t.in.file != nil {
+		size = endingBytes
+		if err := t.digest.extend(t.in, at.offset); err != nil {
+			return err
+		}
+	}
+	near := make([]byte, min(at.offset, size))
 	if !readFull(t.in, near, at.offset-int64(len(near))) {
 		return errReplaced
 	}
@@ -174,9 +183,12 @@ func (t *textReader) accept(p []byte) error {
 		}
 	}
 	t.in.learn(p, t.ahead)
+	if t.in.file != nil {
+		t.digest.add(p, t.ahead)
+	}
 	t.ahead += int64(len(p))
-	t.recent = append(t.recent, lastOf(p, tailBytes)...)
-	t.recent = append(t.recent[:0], lastOf(t.recent, tailBytes)...)
+	t.recent = append(t.recent, lastOf(p, endingBytes)...)
+	t.recent = append(t.recent[:0], lastOf(t.recent, endingBytes)...)
 	return nil
 }
 
@@ -188,8 +200,9 @@ func (t *textReader) compare(f *os.File) error {
 		return err
 	}
 	var now [tailBytes]byte
-	same := now[:len(t.recent)]
-	if info.Size() < t.ahead || !readFull(f, same, t.ahead-int64(len(same))) || string(same) != string(t.recent) {
+	tail := lastOf(t.recent, tailBytes)
+	same := now[:len(tail)]
+	if info.Size() < t.ahead || !readFull(f, same, t.ahead-int64(len(same))) || string(same) != string(tail) {
 		return errReplaced
 	}
 	t.mtime = info.ModTime().UnixMicro()
@@ -200,6 +213,8 @@ func (t *textReader) compare(f *os.File) error {
 func (t *textReader) here() position {
 	p := t.at
 	p.old, p.file = false, t.identity()
+	p.digest = t.digest
+	p.digest.ending = crc32.ChecksumIEEE(lastOf(t.recent, int(endingLength(t.ahead))))
 	return p
 }
 
@@ -209,6 +224,6 @@ func (t *textReader) identity() identity {
 		id.inode = pipe.id
 	}
 	id.head = xxh3.Hash(t.in.head[:min(t.ahead, int64(len(t.in.head)))])
-	id.tail = xxh3.Hash(t.recent)
+	id.tail = xxh3.Hash(lastOf(t.recent, tailBytes))
 	return id
 }

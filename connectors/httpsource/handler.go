@@ -2,7 +2,9 @@ package httpsource
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,10 +13,15 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/net/tracecontext"
 )
 
 const headersPart = "headers"
+
+// keyHeader is the same in all repeats of a request. Standard Webhooks have idHeader for that.
+const keyHeader = "Idempotency-Key"
 
 // bodiesBytes bounds the bodies of all requests in progress, by their largest size.
 const bodiesBytes = 256 << 20
@@ -22,12 +29,14 @@ const bodiesBytes = 256 << 20
 // retryAfter is the Retry-After of a 503, in seconds.
 const retryAfter = "5"
 
+var busy = &refusal{http.StatusServiceUnavailable, "too many requests are in progress"}
+
 // handler answers the requests of an http_server source.
 type handler struct {
 	*server
 	to      connectors.Intake
 	headers []storedHeader
-	slots   chan struct{} // one for each request in progress
+	slots   *slots
 }
 
 // storedHeader is a header that is stored with each row, as a part.
@@ -44,7 +53,7 @@ type refusal struct {
 
 func (s *server) newHandler(env connectors.Env, to connectors.Intake) (*handler, error) {
 	headers, err := s.storedHeaders(env)
-	return &handler{server: s, to: to, headers: headers, slots: make(chan struct{}, bodiesBytes/s.maxBody)}, err
+	return &handler{server: s, to: to, headers: headers, slots: &slots{free: int(bodiesBytes / s.maxBody)}}, err
 }
 
 // storedHeaders returns the headers of traces and those that `record` reads. Any other might be a credential.
@@ -68,7 +77,7 @@ func (s *server) storedHeaders(env connectors.Env) (all []storedHeader, err erro
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	no := h.admit(r)
 	if no == nil {
-		no = h.store(r)
+		no = h.store(w, r)
 	}
 	if no == nil {
 		w.WriteHeader(http.StatusAccepted)
@@ -102,14 +111,28 @@ func (h *handler) admit(r *http.Request) *refusal {
 	return nil
 }
 
-func (h *handler) store(r *http.Request) *refusal {
-	select {
-	case h.slots <- struct{}{}:
-		defer func() { <-h.slots }()
-	default:
-		return &refusal{http.StatusServiceUnavailable, "too many requests are in progress"}
+func (h *handler) store(w http.ResponseWriter, r *http.Request) *refusal {
+	slot := h.slots.take(w)
+	if slot == nil {
+		return busy
 	}
-	body, no := h.readBody(r)
+	defer slot.release()
+	c := h.credentials.Get()
+	if c.token != "" || !c.required() { // otherwise only the body's signature shows who sends it
+		slot.keep()
+		defer httpguard.Authorized(r)()
+	}
+	body, err := readAtMost(r.Body, h.maxBody)
+	switch {
+	case !slot.keep():
+		return busy
+	case err != nil:
+		return badBody(err)
+	case !c.isSigned(r.Header, body, time.Now()):
+		return &refusal{http.StatusUnauthorized, "the signature is missing, wrong or too old"}
+	}
+	defer httpguard.Authorized(r)()
+	body, no := h.decodeBody(r, body)
 	if no != nil {
 		return no
 	}
@@ -121,7 +144,12 @@ func (h *handler) store(r *http.Request) *refusal {
 	for i := range rows {
 		rows[i].Parts = parts
 	}
+	if key := cmp.Or(r.Header.Get(keyHeader), r.Header.Get(idHeader)); key != "" && len(rows) > 0 {
+		rows[len(rows)-1].Parts = append(slices.Clip(parts), requestPart(key, body))
+	}
 	switch err := h.to.Append(r.Context(), rows, nil); {
+	case errors.Is(err, connector.ErrKeyReused):
+		return &refusal{http.StatusUnprocessableEntity, err.Error() + "; give each request its own " + keyHeader}
 	case errors.Is(err, connectors.ErrRecordRefused):
 		return badBody(fmt.Errorf("%w: the rows and their headers do not fit one batch of the log", errTooLarge))
 	case err != nil: // the engine shows the cause, which is not the sender's business
@@ -130,15 +158,15 @@ func (h *handler) store(r *http.Request) *refusal {
 	return nil
 }
 
-// readBody returns the body, verified, decompressed and decoded.
-func (h *handler) readBody(r *http.Request) ([]byte, *refusal) {
-	body, err := readAtMost(r.Body, h.maxBody)
-	if err != nil {
-		return nil, badBody(err)
-	}
-	if !h.credentials.Get().isSigned(r.Header, body, time.Now()) {
-		return nil, &refusal{http.StatusUnauthorized, "the signature is missing, wrong or too old"}
-	}
+// requestPart returns the part by which the intake recognizes the repeats of a request.
+func requestPart(key string, body []byte) connectors.IntakePart {
+	keySum, bodySum := sha256.Sum256([]byte(key)), sha256.Sum256(body)
+	return connectors.IntakePart{Name: []byte(connector.IntakeRequestPart), Value: slices.Concat(keySum[:connector.RequestKeyBytes], bodySum[:connector.RequestContentBytes])}
+}
+
+// decodeBody decompresses and decodes a request's body.
+func (h *handler) decodeBody(r *http.Request, body []byte) ([]byte, *refusal) {
+	var err error
 	switch strings.ToLower(r.Header.Get("Content-Encoding")) {
 	case "", "identity":
 	case "gzip":

@@ -18,6 +18,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/operators/columnar"
@@ -119,7 +121,7 @@ func (s *server) checkExposure(cfg spec.Config) error {
 func (s *server) check(_ context.Context, env connectors.Env) error {
 	_, badFiles := s.openTLS(env.Dir)
 	_, badHeader := s.storedHeaders(env)
-	return errors.Join(badFiles, badHeader)
+	return errors.Join(connector.RefuseTemporaryLog(env), badFiles, badHeader)
 }
 
 // openTLS returns nil for a server without TLS.
@@ -152,6 +154,7 @@ func (s *server) receive(ctx context.Context, env connectors.Env, to connectors.
 	if err != nil {
 		return &connectors.SetupError{Problem: err.Error(), Fix: "give each source, and each worker on one machine, its own address in `listen`"}
 	}
+	listener = httpguard.Limit(listener)
 	scheme, logger := "http", loggerOf(env)
 	if files != nil {
 		scheme, listener = "https", files.Serve(listener)

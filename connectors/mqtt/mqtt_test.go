@@ -60,19 +60,25 @@ func TestPlanRefuses(t *testing.T) {
 
 func TestAsksForALosslessSession(t *testing.T) {
 	b := newFakeBroker(t)
-	for expiry, env := range map[uint32]connectors.Env{7 * 86400: {}, 0: connectors.Env{}.WithService(connectors.TemporaryLog{})} {
-		r := connectortest.NewInbox().Start(t, planOf(t, b.url, `"a/#"`, "").Intake, env)
-		r.AwaitConnected()
-		_ = r.Stop()
-		b.locked(func() {
-			c := b.connect
-			if c.CleanStart || *c.Properties.SessionExpiryInterval != expiry || *c.Properties.ReceiveMaximum != 4096 || c.Username != "u" || string(c.Password) != "hunter2" {
-				t.Errorf("connected with %v", c)
-			}
-			if want := []packets.SubOptions{{Topic: "a/#", QoS: 1, RetainHandling: 1}}; !slices.Equal(b.subscribed, want) {
-				t.Errorf("subscribed to %v", b.subscribed)
-			}
-		})
+	r := connectortest.NewInbox().Start(t, planOf(t, b.url, `"a/#"`, "").Intake, connectors.Env{})
+	r.AwaitConnected()
+	_ = r.Stop()
+	b.locked(func() {
+		c := b.connect
+		if c.CleanStart || *c.Properties.SessionExpiryInterval != 7*86400 || *c.Properties.ReceiveMaximum != 4096 || c.Username != "u" || string(c.Password) != "hunter2" {
+			t.Errorf("connected with %v", c)
+		}
+		if want := []packets.SubOptions{{Topic: "a/#", QoS: 1, RetainHandling: 1}}; !slices.Equal(b.subscribed, want) {
+			t.Errorf("subscribed to %v", b.subscribed)
+		}
+	})
+}
+
+// A run without --data acknowledged messages, and a restart had forgotten them.
+func TestRefusesALogThatEndsWithTheRun(t *testing.T) {
+	err := planOf(t, newFakeBroker(t).url, `"a/#"`, "").Check(t.Context(), connectors.Env{}.WithService(connectors.TemporaryLog{}))
+	if err == nil || !strings.Contains(err.Error(), "--data") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/relay"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // idPrefix begins every client ID.
@@ -49,11 +50,7 @@ func (s *source) receive(ctx context.Context, env connectors.Env, to connectors.
 	if err != nil {
 		return err
 	}
-	expiry := s.expiry
-	if _, temporary := connectors.Service[connectors.TemporaryLog](env); temporary {
-		expiry = 0
-	}
-	c, err := s.connect(ctx, env.Dir, idPrefix+uid.String(), expiry)
+	c, err := s.connect(ctx, env.Dir, idPrefix+uid.String(), s.expiry)
 	if err != nil {
 		return err
 	}
@@ -169,6 +166,9 @@ func checkGrants(filters []string, ack *packets.Suback) (err error) {
 // check subscribes in a session of its own, which ends with the connection. It leaves out shared
 // subscriptions, where it would take messages from the others.
 func (s *source) check(ctx context.Context, env connectors.Env) error {
+	if err := connector.RefuseTemporaryLog(env); err != nil {
+		return err
+	}
 	c, err := s.connect(ctx, env.Dir, idPrefix+connectors.NewUID().String(), 0)
 	if err != nil {
 		return err

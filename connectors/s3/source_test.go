@@ -105,6 +105,8 @@ func TestEachObjectIsReadOnceWhateverItsName(t *testing.T) {
 	if e := r.Extent(); e.Rows != 2 || e.Deleted != 2 || e.Missing != "s3://lake/t/b.parquet and 1 more" || !e.Ended {
 		t.Errorf("a replay would read %+v", e)
 	}
+	r.ExpectStop("s3://lake/t/b.parquet was replaced after it was read")
+	r.AcceptGap(true)
 	r.Expect("4")
 	r.Await("replaced after it was read")
 	if got := r.Marked(); len(got) != 5 || slices.Contains(got, "s3://lake/t/e.parquet") { // its mark is set aside

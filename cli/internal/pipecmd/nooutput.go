@@ -38,7 +38,7 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file" && !strings.Contains(n.Config.Get("path").Text, "**"): // which Glob lacks
-			why = append(why, explainEmptyFile(g, n, resumed, remote))
+			why = append(why, explainEmptyFile(g, n, resumed))
 		case n.Kind == dsl.Source && !n.Source.Bounded:
 			why = append(why, n.Name+" had no new rows")
 		case n.Kind == dsl.Source && resumed:
@@ -66,14 +66,13 @@ func explainSilentOperator(g *dsl.Graph, n *dsl.Node, s engine.NodeStats) string
 	return n.Name + " has no result yet: a window is emitted when the watermark passes its end plus lateness"
 }
 
-// readAgain does not suggest another --data: that lacks the topics, and with --brokers the
-// positions are not in it.
+// readAgain suggests neither another --data nor another name: a start from scratch refuses the results that are there.
 func readAgain(g *dsl.Graph) string {
-	return "to read it again, rename the pipeline, or use " + shell.Rewind(g.Name, "earliest")
+	return "to read it again, use " + shell.Rewind(g.Name, "earliest")
 }
 
 // explainEmptyFile explains why a file source read nothing.
-func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed, remote bool) string {
+func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed bool) string {
 	pattern := n.Config.Get("path")
 	names := glob.Paths(pattern.Text)
 	var size int64
@@ -88,11 +87,7 @@ func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed, remote bool) string {
 	case !resumed:
 		return pattern.Show() + " has no rows"
 	}
-	why := pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain(g)
-	if remote {
-		return why
-	}
-	return why + ", or use a new --data"
+	return pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain(g)
 }
 
 // explainEmptyTopic explains why a topic source read nothing.
@@ -130,17 +125,4 @@ func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed b
 		return fmt.Sprintf("%s was read to its end before (offset %d, summed over all partitions); %s", topic, ended, readAgain(g))
 	}
 	return "no records were read from " + topic
-}
-
-// warnRepeated warns that a run without --data appends all its results to non-empty sink files.
-func warnRepeated(t *term.Terminal, g *dsl.Graph) {
-	for _, n := range g.Nodes {
-		if n.Kind != dsl.Sink || n.Verb != "file" {
-			continue
-		}
-		path := n.Config.Get("path")
-		if info, err := os.Stat(path.Text); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-			t.Warn("notice", fmt.Sprintf("%s is not empty, and this run appends all its results: without --data DIR every run starts from scratch", path.Show()))
-		}
-	}
 }

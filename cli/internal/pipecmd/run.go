@@ -145,11 +145,6 @@ func run(ctx context.Context, t *term.Terminal, path string, f *runFlags) error 
 	}
 	f.remote.WarnOtherCluster()
 	temporary := f.data == ""
-	for _, v := range first {
-		if temporary && f.remote.Brokers == "" && v.graph != nil {
-			warnRepeated(t, v.graph)
-		}
-	}
 	if err := f.makeData(first); err != nil {
 		return err
 	}

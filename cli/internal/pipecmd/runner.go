@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/nodecmd"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/log"
@@ -36,6 +37,8 @@ type runner struct {
 	where    string         // describes the log
 	admin    *nodecmd.Admin // nil if disabled
 	closeLog func() error
+
+	appended watch.Appended // only if temporary is set
 
 	linked     sync.Once   // prints the console's link
 	summarized atomic.Bool // some pipeline has printed its summary

@@ -64,6 +64,9 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 	share := r.joinMemory(v.graph.Options)
 	defer share.Leave()
 	o.StateBudget = share.Budget
+	if r.temporary {
+		defer r.appended.Track(v.graph)()
+	}
 	p, err := engine.Open(o)
 	if err != nil {
 		return outcome{err: err}

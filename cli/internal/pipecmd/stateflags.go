@@ -25,8 +25,8 @@ func (f *stateFlags) flags(flags *pflag.FlagSet) {
 
 func (f *stateFlags) policyFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.Rebuild, "rebuild-state", nil, "rebuild this changed operator, or this broken or doubtful source or sink, from its input; for a database's copy, read its tables again at every start with this flag, also with all (NAME, SOURCE.TABLE or all, after PIPELINE/ for a folder); repeatable")
-	flags.StringArrayVar(&f.Drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded; accept a broken or doubtful sink's target as it is; set back this source's time of arrival (NAME or all, after PIPELINE/ for a folder); repeatable")
-	flags.BoolVar(&f.AcceptGap, "accept-gap", false, "continue without rows that are gone: unread records, a database's changes, rows between workers, or input of a rebuild or of a new column")
+	flags.StringArrayVar(&f.Drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded; accept a sink's target as it is, if it is broken, doubtful or has an earlier run's results; set back this source's time of arrival (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.BoolVar(&f.AcceptGap, "accept-gap", false, "continue without rows that are gone: unread records, a database's changes, the changes in a rewritten file, rows between workers, or input of a rebuild or of a new column")
 	flags.Var((*movedOffsets)(&f.MovedOffsets), "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
 }
 

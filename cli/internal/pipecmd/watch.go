@@ -75,7 +75,6 @@ func (s *supervisor) prepareRestart(ctx context.Context, j *job, next *version, 
 	if fromScratch {
 		how = "starting from scratch"
 		s.clear(ctx, j, next)
-		warnRepeated(s.term, next.graph)
 	}
 	s.term.Notify("restarting", s.about(next.name, why+"; "+how), "pipeline", next.name, "from_scratch", fromScratch)
 }
@@ -92,7 +91,7 @@ func (s *supervisor) clear(ctx context.Context, j *job, next *version) {
 	if j.subjects != nil {
 		err = errors.Join(err, j.subjects.Clear(ctx, registry.New(s.cluster, s.term.Logger())))
 	}
-	if err = errors.Join(err, os.RemoveAll(launch.StateDir(s.flags.data, g))); err != nil {
+	if err = errors.Join(err, s.appended.Remove(next.graph), os.RemoveAll(launch.StateDir(s.flags.data, g))); err != nil {
 		s.term.Warn("notice", "some data of the previous version of "+g.Name+" remains: "+s.term.Redact(err.Error()))
 	}
 }

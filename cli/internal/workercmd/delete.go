@@ -32,7 +32,8 @@ func deleteCommand(t *term.Terminal) *cobra.Command {
 state in --data. The topics, tables and files of its sources and sinks stay. The command shows
 all this and asks first.
 
-Stop the workers before. A later run of the file starts from scratch. After a failure or a
+Stop the workers before. A later run of the file starts from scratch, and refuses
+files and topics that still have its results. After a failure or a
 crash, repeat the command.
 
 Replication slots are found through the pipeline's file. Give that if it is no longer where the

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // streamReader reads each object of its split once, in the order of the names within a listing.
@@ -169,6 +170,9 @@ func (r *streamReader) compare(ctx context.Context, objects []Object) error {
 		}
 		return f.was.split != r.split.ID
 	})
+	if err := r.refuseReplaced(own); err != nil {
+		return err
+	}
 	open := slices.IndexFunc(own, func(f finding) bool { return r.at.name != "" && f.was.name == r.at.name })
 	switch {
 	case open < 0 && r.at.name != "":
@@ -179,8 +183,7 @@ func (r *streamReader) compare(ctx context.Context, objects []Object) error {
 	case own[open].verdict == undecided:
 		return nil // no other object can be read before it
 	case own[open].verdict == replaced:
-		return &connectors.SetupError{Problem: fmt.Sprintf("%s was replaced after a part of it was read", r.at.name),
-			Fix: "restore it; or rename it, to read the new one from its start; or remove it"}
+		return connector.Rewritten(r.env, r.at.name+" was replaced after a part of it was read", "or restore it; or rename it, to read the new one from its start; or remove it")
 	default:
 		r.at.name = r.store.Name(own[open].Key)
 		r.at.identity = own[open].now
@@ -198,17 +201,49 @@ func (r *streamReader) compare(ctx context.Context, objects []Object) error {
 	return nil
 }
 
-// isDue reports whether an object has rows that can be read now. It warns once of rows that never will be.
-func (r *streamReader) isDue(f finding) bool {
-	switch name := r.store.Name(f.Key); {
-	case f.verdict == same || f.verdict == undecided || r.noticed[name] == f.Version:
-		return false
-	case f.verdict == replaced || f.verdict == grown && len(r.memory.marks[name].earlier) >= maxSpans:
-		r.noticed[name] = f.Version
-		r.env.Lose("file_replaced", 0, "a file was replaced after it was read, and is not read again: "+name+"; give new data a new name")
-		return false
+// skippedPrefix precedes the version in the mark of a replaced object that the user has chosen to skip. Such a mark
+// matches no content, so a replay reports its rows as gone, and the object is new under another name.
+const skippedPrefix = "skipped:"
+
+// refuseReplaced fails if a finished object was written again, unless the run has --accept-gap.
+func (r *streamReader) refuseReplaced(findings []finding) error {
+	var names []string
+	skipped := map[string]mark{}
+	for i, f := range findings {
+		name := r.store.Name(f.Key)
+		m := r.memory.marks[name]
+		// The checksum covers only the end, so a new version can differ before it.
+		unproven := f.verdict == same && f.was.name == name && f.Version != f.was.version && f.Size > sumBytes
+		switch {
+		case name == r.at.name || f.was.version == skippedPrefix+f.Version:
+		case unproven:
+			names = append(names, name)
+		case f.verdict == replaced || f.verdict == grown && len(m.earlier) >= maxSpans:
+			m.identity, findings[i].verdict = identity{version: skippedPrefix + f.Version}, replaced
+			names, skipped[name] = append(names, name), m
+		}
 	}
-	return !(r.follow && r.unsettled(f.Object))
+	if len(names) == 0 {
+		return nil
+	}
+	if !connector.AcceptsGap(r.env) {
+		problem := names[0] + " was replaced after it was read, so its rows would count twice or be missed"
+		if len(names) > 1 {
+			problem += fmt.Sprintf(", and so were %d more", len(names)-1)
+		}
+		return connector.Rewritten(r.env, problem, "if all its rows are new, give it a new name; to keep the old rows and skip it, run once with --accept-gap")
+	}
+	for _, name := range names {
+		r.env.Lose("file_replaced", 0, "a file was replaced after it was read, and is not read again: "+name)
+	}
+	r.remember(nil, skipped)
+	return nil
+}
+
+// isDue reports whether an object has rows that can be read now.
+func (r *streamReader) isDue(f finding) bool {
+	isNew := f.verdict == unknown || f.verdict == grown
+	return isNew && r.noticed[r.store.Name(f.Key)] != f.Version && !(r.follow && r.unsettled(f.Object))
 }
 
 // moveMarks updates the marks of the objects that were found, and sets aside those of the others. Marks outside the

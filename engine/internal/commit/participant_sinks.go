@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -51,7 +52,7 @@ func (s *Sinks) Committed(ctx context.Context, _ *Epoch) error {
 		var transient error
 		pending = slices.DeleteFunc(pending, func(sink *dataflow.Sink) bool {
 			err := sink.Commit(ctx, s.handles[sink.Node])
-			if sink.After != nil && s.Retriable(err) {
+			if sink.After != nil && s.Retriable(err) || vfs.OutOfFiles(err) {
 				transient = errors.Join(transient, err)
 				return false
 			}
@@ -67,10 +68,15 @@ func (s *Sinks) Committed(ctx context.Context, _ *Epoch) error {
 	}
 }
 
-// Aborted lets staged sinks commit the last committed handle, and discards all other rows.
+// Aborted lets staged sinks commit the last committed handle, and discards all other rows. It waits while the process is
+// out of file descriptors.
 func (s *Sinks) Aborted(ctx context.Context) error {
 	for n, sink := range s.All {
-		if err := sink.Recover(ctx, s.Last.Handles[n.Name]); err != nil {
+		err := sink.Recover(ctx, s.Last.Handles[n.Name])
+		for failures := 1; vfs.OutOfFiles(err) && wait.For(ctx, s.Retrying(err, failures)) == nil; failures++ {
+			err = sink.Recover(ctx, s.Last.Handles[n.Name])
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -182,6 +182,9 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	return moved, nil
 }
 
+// FoundNone reports whether Load has found no epoch, so that the pipeline starts from scratch.
+func (c *Epoch) FoundNone() bool { return c.loaded.Epoch == 0 }
+
 // ResumeAt continues from the epoch that a recovery scan has found. Load must have read the same scan.
 func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
@@ -381,7 +384,7 @@ func (c *Epoch) recreatedError(topic, format string, args ...any) error {
 
 // startOver returns the advice for a pipeline that cannot continue.
 func startOver(p *plan.Plan) string {
-	return fmt.Sprintf("to start over, stop its workers, run `millrace pipeline delete %s`, and start them again; or keep what is left, and run it under another name", p.Graph.Name)
+	return fmt.Sprintf("to start over, stop its workers, run `millrace pipeline delete %s`, remove the files and topics that have its results, and start them again; or keep what is left, and run it under another name", p.Graph.Name)
 }
 
 // SplitKey names a split of a source node.

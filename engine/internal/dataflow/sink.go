@@ -80,6 +80,16 @@ func (s *Sink) write(b *columnar.Batch, rowError func(int32, error)) error {
 	return s.After.Write(b, rowError)
 }
 
+// EarlierResults asks a connector.AppendingSink. Any other sink has none.
+func (s *Sink) EarlierResults() (target, remedy string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if appending, ok := s.staged.(connector.AppendingSink); ok {
+		return appending.EarlierResults()
+	}
+	return "", "", nil
+}
+
 // Recover resets the sink to the last committed epoch.
 func (s *Sink) Recover(ctx context.Context, last []byte) error {
 	s.mu.Lock()

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
@@ -241,5 +242,46 @@ func BenchmarkPush(b *testing.B) {
 		if err := to.Append(b.Context(), request, nil); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// A webhook that was sent again with its Idempotency-Key counted twice.
+func TestARepeatedRequestIsStoredOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, connectors.IntakePlan{Push: true})
+		send := func(to connectors.Intake, key, content byte) error {
+			id := make([]byte, connector.RequestKeyBytes+connector.RequestContentBytes)
+			id[0], id[len(id)-1] = key, content
+			parts := []connectors.IntakePart{{Name: []byte(connector.IntakeRequestPart), Value: id}}
+			return to.Append(t.Context(), []connectors.IntakeRecord{{Value: []byte("a")}, {Value: []byte("b"), Parts: parts}}, nil)
+		}
+		first := b.start()
+		var senders sync.WaitGroup
+		for i := range byte(12) {
+			senders.Go(func() {
+				if err := send(first, i/4, 0); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		senders.Wait()
+		second := b.start() // another worker, or the next run
+		b.must(errors.Join(send(second, 0, 0), send(second, 3, 0), send(first, 3, 0), send(first, 2, 0)))
+		if err := send(second, 1, 9); !errors.Is(err, connector.ErrKeyReused) {
+			t.Errorf("a key with other content: %v", err)
+		}
+		if _, end, err := extent(t.Context(), b.client, topic, client.HighWatermark); err != nil || end != 8 {
+			t.Errorf("four requests of two rows took %d offsets, %v", end, err)
+		}
+	})
+}
+
+func TestOnlyTheKeysOfTheLastRecordsAreKept(t *testing.T) {
+	k := requestKeys{contents: map[requestKey]requestContent{}}
+	for i, offset := range []int64{0, 1, keyedRecords} {
+		k.add(requestID{key: requestKey{byte(i)}}, offset)
+	}
+	if _, kept := k.contents[requestKey{0}]; kept || len(k.contents) != 2 || len(k.order) != 2 {
+		t.Errorf("the keys are %v", k.order)
 	}
 }

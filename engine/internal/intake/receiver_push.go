@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,7 @@ type pusher struct {
 	// The goroutine that runs write owns the fields below.
 	out      *encoder // nil before the first batch and after a failure
 	maxBytes int64    // the most bytes of records in a batch
+	keys     requestKeys
 }
 
 // request is one call of Append.
@@ -38,6 +40,8 @@ type request struct {
 	records []connectors.IntakeRecord
 	bytes   int64
 	done    chan error
+	keyed   bool
+	id      requestID // if keyed
 }
 
 // push calls the Receive of a source that receives on every worker.
@@ -62,7 +66,7 @@ func (p *pusher) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	turn, cancel := context.WithTimeout(ctx, appendTimeout)
 	defer cancel()
 	err := p.submit(turn, records)
-	if err == nil || errors.Is(err, connectors.ErrRecordRefused) {
+	if err == nil || errors.Is(err, connectors.ErrRecordRefused) || errors.Is(err, connector.ErrKeyReused) {
 		return err
 	}
 	if ctx.Err() == nil && !errors.Is(err, errNotRunning) { // a cancelled request or an absent source is no outage of this worker
@@ -78,7 +82,8 @@ func (p *pusher) submit(ctx context.Context, records []connectors.IntakeRecord) 
 	if err != nil {
 		return connector.Unwritten{Err: err}
 	}
-	r := &request{topic, records, sizeOf(records), make(chan error, 1)}
+	r := &request{topic: topic, records: records, bytes: sizeOf(records), done: make(chan error, 1)}
+	r.id, r.keyed = idOf(records)
 	select {
 	case p.requests <- r:
 		return <-r.done
@@ -121,8 +126,17 @@ func (p *pusher) writeBatch(ctx context.Context, first *request) (rest *request)
 		return nil
 	}
 	batch, rest := p.gather(first)
-	err := p.store(ctx, batch)
-	for _, r := range batch {
+	var repeats []*request
+	var err error
+	if slices.ContainsFunc(batch, func(r *request) bool { return r.keyed }) {
+		if err = p.keys.catchUp(ctx, p.client, first.topic); err == nil {
+			batch, repeats = p.keys.sift(batch)
+		}
+	}
+	if err == nil && len(batch) > 0 {
+		err = p.store(ctx, batch)
+	}
+	for _, r := range append(batch, repeats...) {
 		r.done <- err
 	}
 	return rest
@@ -162,6 +176,7 @@ func (p *pusher) store(ctx context.Context, batch []*request) (err error) {
 	switch {
 	case err == nil:
 		p.appended(stored)
+		p.keys.stored(batch, stored)
 	case ctx.Err() != nil:
 		err = errNoAnswer
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/shuffle"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/storage/errno"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -200,5 +201,5 @@ func retriable(err error) bool {
 	if errors.Is(err, client.ErrRecordRefused) {
 		return false // a retry would send the same record
 	}
-	return errno.IsNetwork(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
+	return errno.IsNetwork(err) || vfs.OutOfFiles(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
 }

@@ -177,7 +177,9 @@ func New(o Options) *Shard {
 }
 
 // Connector returns the environment of a connector, without the services of a leadership.
-func (s *Shard) Connector(n *dsl.Node) connectors.Env { return s.ConnectorOf(s.Progress, n) }
+func (s *Shard) Connector(n *dsl.Node) connectors.Env {
+	return s.ConnectorOf(s.Progress, n).WithService(connector.GapConsent(func() bool { return s.AcceptGap }))
+}
 
 // NewSibling returns another shard of the same worker.
 func (s *Shard) NewSibling(index int, recorder *spans.Recorder) *Shard {
@@ -213,6 +215,9 @@ func (s *Shard) OpenSources() error {
 	}
 	return nil
 }
+
+// Sinks returns the sinks that Open has opened.
+func (s *Shard) Sinks() dataflow.Sinks { return s.sinks.All }
 
 // Close closes the sources and sinks.
 func (s *Shard) Close() error {

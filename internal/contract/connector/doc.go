@@ -27,8 +27,9 @@
 //
 // On a sink:
 //
+//   - Before a pipeline's first epoch: [AppendingSink].
 //   - Before the first Write: [WatermarkSink].
 //   - Before a Write of forwarded or provisional rows: [ForwardingSink] and [ProvisionalSink].
 //
-// In the other direction, a connector gets [IntakeReading] and [ForwardedTopics] from connectors.Service.
+// In the other direction, a connector gets [IntakeReading], [ForwardedTopics] and [GapConsent] from connectors.Service.
 package connector

@@ -1,5 +1,7 @@
 package connector
 
+import "errors"
+
 // This file defines what the writer and the reader of a source's intake topic share.
 //
 // The topic has one partition. A record's value is a row, its headers are the row's metadata, and its
@@ -16,6 +18,17 @@ const (
 	IntakeFaultPrefix = "fault:"
 	IntakeCursorKey   = "cursor"
 )
+
+// IntakeRequestPart is a part of the last record of a pushed request that has an idempotency key. It holds a hash of the
+// key, and then one of the request's content. Append stores such a request once, and returns nil for its repeats.
+const (
+	IntakeRequestPart   = "millrace-request"
+	RequestKeyBytes     = 16
+	RequestContentBytes = 8
+)
+
+// ErrKeyReused is the error of Append for a request that has the key of another, but not its content.
+var ErrKeyReused = errors.New("an earlier request had the same key, but another body")
 
 // IntakeMaxBatchBytes is the largest batch that is written to an intake topic. It is twice the largest request or
 // message that a source takes, which leaves room for headers.

@@ -212,6 +212,19 @@ func rowsOf(got *connectors.Read) (rows []string) {
 	return rows
 }
 
+// ExpectStop fails the test unless the next run reads no row, and stops with an error that has the text.
+func (r *Run) ExpectStop(text string) {
+	r.T.Helper()
+	if rows, err := r.Read(nil); len(rows) > 0 || err == nil || !strings.Contains(err.Error(), text) {
+		r.T.Fatalf("read %q and ended with %v, want an error with %q", rows, err, text)
+	}
+}
+
+// AcceptGap gives the following runs --accept-gap, or takes it away.
+func (r *Run) AcceptGap(accept bool) {
+	r.Env = r.Env.WithService(connector.GapConsent(func() bool { return accept }))
+}
+
 // Expect reads to the end, or as many rows as are wanted if there is no end.
 func (r *Run) Expect(want ...string) {
 	r.T.Helper()

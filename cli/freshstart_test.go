@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// After `pipeline delete`, a new run wrote all rows to its topic again, and a query counted them twice.
+func TestAFreshStartRefusesATopicWithItsResults(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	in := file(t, "in.jsonl", `{"n":1}`+"\n")
+	run := func(pipeline string) outcome {
+		return millrace(t, "", "run", file(t, "p.yaml", fmt.Sprintf(`pipeline: %s
+sources: {in: {file: %q, schema: {n: int64}}}
+operators: {counts: {from: in, aggregate: {by: n, compute: {c: count()}}}}
+sinks: {rows: {from: in, topic: rows}, table: {from: counts, topic: %[1]s-counts}}
+`, pipeline, in)), "-b", addr, "--admin-listen", "none")
+	}
+	run("p").want(t, 0, "1 row in")
+	run("other").want(t, 0, "1 row in")
+	millrace(t, "", "pipeline", "delete", "p", "-b", addr, "--yes").want(t, 0)
+	run("p").want(t, 1, "topic rows has the results of an earlier run", "millrace topic delete rows")
+	millrace(t, "", "topic", "delete", "rows", "-b", addr).want(t, 0)
+	run("p").want(t, 0, "1 row in")
+}
+
+// A run without --data answered 202, and a restart had forgotten the rows.
+func TestARunWithoutALogTakesNoRequests(t *testing.T) {
+	t.Parallel()
+	path := file(t, "p.yaml", `{pipeline: p, sources: {in: {http_server: "127.0.0.1:0", schema: {n: int64}}}, sinks: {out: {from: in, stdout: {}}}}`)
+	millrace(t, "", "run", path, "--listen", "none").want(t, 1, "this run keeps nothing", "--data DIR")
+}
+
+// With --watch, each save appended all results to the file again.
+func TestWatchReplacesItsResultsInAFile(t *testing.T) {
+	in, out := file(t, "in.jsonl", `{"n":1}`+"\n"), filepath.Join(t.TempDir(), "out.jsonl")
+	version := func(column string) string {
+		return fmt.Sprintf("pipeline: p\nsources: {in: {file: %q, schema: {n: int64}}}\noperators: {m: {from: in, map: {%s: n}}}\nsinks: {out: {from: m, file: %q}}", in, column, out)
+	}
+	w := startWatched(t, version("a"))
+	for i, column := range []string{"a", "b", "a"} {
+		if i > 0 {
+			w.save(version(column), "restarting")
+		}
+		w.await("the results", func() bool {
+			text, _ := os.ReadFile(out) // it may not exist yet
+			return string(text) == fmt.Sprintf("{%q:1}\n", column)
+		})
+	}
+}
