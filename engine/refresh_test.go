@@ -165,7 +165,7 @@ func TestDeletedTableTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.cluster = connect(t, broker)
-	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "out"); err != nil {
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "out"); err != nil {
 		t.Fatal(err)
 	}
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))

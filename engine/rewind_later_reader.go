@@ -130,7 +130,7 @@ func (s outdatedSearch) missedRewindError(ctx context.Context, writer string, re
 	if err != nil {
 		return err
 	}
-	remedy := "delete this pipeline and run it from the start"
+	remedy := "delete this pipeline and its results, and run it from the start"
 	if _, named := reads[rewind.Topic]; named {
 		to := "earliest"
 		if rewind.To != columnar.MinTime {

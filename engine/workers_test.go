@@ -61,9 +61,9 @@ func newSite(t *testing.T, opts ...kfake.Opt) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(broker.Close)
+	noError(t, broker.CreateTopic("out", 1, noRetention))
 	s := siteOn(t, func() client.Cluster { return connect(t, broker) })
 	s.broker = broker
-	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1, Configs: noRetention}))
 	return s
 }
 

@@ -111,7 +111,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		return nil, err
 	}
 	o := sourceOptions{
-		name: in.Name, path: in.Config.Get("path").Text, follow: in.Config.Get("follow").Bool,
+		isJSON: f.Name == "json" || f.Name == "jsonl", name: in.Name, path: in.Config.Get("path").Text, follow: in.Config.Get("follow").Bool,
 		maxLine: int(in.Config.Get("max_line").Int), encoding: encoding,
 	}
 	whole := in.Table && !in.History && !o.follow && !changes

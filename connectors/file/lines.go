@@ -3,8 +3,10 @@ package file
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // tryLines decodes lines for as long as each is a row, and reports whether the batch is full.
@@ -43,7 +45,12 @@ func (r *reader) line() (text []byte, number int64, ok bool, err error) {
 		if row != nil && whole && n == len(unread) && unread[n-1] != '\n' {
 			r.leaveCut(unread)
 		}
-		isNew := row != nil && (r.at.cut == 0 || !r.wasRead(unread[:n]))
+		isNew := row != nil
+		if isNew && r.at.cut > 0 {
+			if isNew, err = r.hasGrown(unread[:n]); err != nil {
+				return nil, 0, false, err
+			}
+		}
 		r.Take(n)
 		if isNew {
 			return row, number, true, nil
@@ -69,15 +76,16 @@ func (r *reader) leaveCut(line []byte) {
 	r.over, r.final = true, at.bytes()
 }
 
-// wasRead reports whether this row was already read while its line was unterminated.
-func (r *reader) wasRead(line []byte) bool {
-	cut := r.at.cut
-	r.at.cut = 0
-	if int64(len(bytes.TrimRight(line, "\r\n"))) == cut {
-		return true
+// hasGrown reports whether a line that was read while it was unterminated has become longer. Its first part has then
+// counted as a row of its own, which needs the user's consent. A part of a JSON object was only an error row.
+func (r *reader) hasGrown(line []byte) (bool, error) {
+	grown := int64(len(bytes.TrimRight(line, "\r\n"))) != r.at.cut
+	if grown && !r.source.isJSON && !r.finding && !connector.AcceptsGap(r.source.env) {
+		return false, connector.Rewritten(r.source.env, fmt.Sprintf("line %d was read before it was finished, so its row would count twice", r.at.line+1),
+			"to keep that row and add the complete one, run once with --accept-gap; for a file that is still being written, set follow: true")
 	}
-	r.source.logger.Warn("the last line of the file was read before it was finished; reading the complete line again", "file", r.in.path, "line", r.at.line+1)
-	return false
+	r.at.cut = 0
+	return grown, nil
 }
 
 // readHead detects the encoding, reads any header and seeks to the position. If a followed file has

@@ -277,7 +277,7 @@ func (r *rewind) planChainOutputs(ctx context.Context) error {
 				continue
 			}
 			r.refuse(sinks[0], "topic %s also has the records of %s, and nothing tells them from those that this pipeline wrote with an earlier release "+
-				"or without transactions; stop the writers, give each a new topic, and rewind each to earliest; then delete the readers, and run them on those topics", topic, strings.Join(others, ", "))
+				"or without transactions; stop the writers, give each a new topic, and rewind each to earliest; then delete the readers and their results, and run them on those topics", topic, strings.Join(others, ", "))
 		}
 		all = append(all, committed.ChainRewind{
 			ID: rand.Text(), Topic: topic, Records: records, Stamp: stamp, To: r.asked, At: r.to, Readers: r.link.Readers[topic],
