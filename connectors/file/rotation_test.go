@@ -344,6 +344,7 @@ func TestOldPosition(t *testing.T) {
 		{"first\nnext\n", 8, "next"},
 	} {
 		r := newRuns(t, "app.log")
+		r.acceptGap = test.want == "next" // the position lies within that line
 		put(t, r.dir, "app.log", test.text)
 		r.committed[r.file("app.log")] = []byte{0, 0, 0, 0, 0, 0, 0, test.offset, 0, 0, 0, 0, 0, 0, 0, 1}
 		if got := r.run(); got != test.want {

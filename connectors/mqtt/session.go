@@ -65,7 +65,7 @@ func (s *source) receive(ctx context.Context, env connectors.Env, to connectors.
 	if to.Cursor() != nil && !c.resumed {
 		env.Lose("session_expired", 0, "the broker no longer has the session, and with it the messages since the last connection; check session_expiry and the broker's persistence")
 	}
-	if c.expiry < expiry.Truncate(time.Second) && env.Logger != nil {
+	if c.expiry < s.expiry.Truncate(time.Second) && env.Logger != nil {
 		env.Logger.Warn(fmt.Sprintf("source %s: the broker keeps the session for only %v, so a longer stop loses messages; raise the broker's limit, or set session_expiry: %ds",
 			env.Node, c.expiry, max(c.expiry/time.Second, 1)))
 	}
