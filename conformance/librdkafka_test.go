@@ -73,7 +73,5 @@ func installLibrdkafka(t *testing.T) (dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return install.Once(t, "librdkafka", append(programs, "librdkafka/requirements.txt"),
-		[]string{install.Need(t, "python3"), "-m", "venv", "venv"},
-		[]string{filepath.Join("venv", "bin", "pip"), "install", "--quiet", "-r", "requirements.txt"})
+	return install.Venv(t, "librdkafka", append(programs, "librdkafka/requirements.txt")...)
 }

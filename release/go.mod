@@ -1,10 +1,10 @@
 module github.com/millrace/millrace/release
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/google/rpmpack v0.7.1
-	github.com/klauspost/compress v1.20.5
+	github.com/klauspost/compress v1.21.1
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261222204925-9fdfd382df7f
 )
 

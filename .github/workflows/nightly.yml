@@ -11,15 +11,19 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 300
     container:
-      image: golang:1.26-bookworm # the tests expect Debian 12's databases
+      image: golang:1.27-bookworm # the tests expect Debian 12's databases
       options: --init --shm-size 10g --privileged # for namespaces and podman
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0} # the step compat builds the releases
       - uses: actions/setup-node@v5
-        with: {node-version: 22}
+        with: {node-version: 26}
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
       - uses: mamba-org/setup-micromamba@v2
-      - run: apt-get update && apt-get install -y python3-pip python3-venv default-jdk-headless maven
+      - uses: actions/setup-java@v5
+        with: {distribution: temurin, java-version: 25}
+      - run: apt-get update && apt-get install -y maven
       - run: git config --global safe.directory "$PWD"
       - run: .ci/long
   vulnerabilities:
@@ -27,5 +31,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...

@@ -78,7 +78,7 @@ func javaKit(name string, sources ...string) kit {
 	sources = append(sources, "Side.java")
 	return kit{name, append(sources, name+".xml"), []string{"java", "javac", "mvn"}, [][]string{
 		{"mvn", "--batch-mode", "--quiet", "--file", name + ".xml",
-			"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=jars"},
+			"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory=jars"},
 		append([]string{"javac", "-Xlint:all,-path,-classfile,-try", "-proc:none", "-cp", "jars/*"}, sources...),
 	}}
 }

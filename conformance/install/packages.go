@@ -40,15 +40,28 @@ func Shared(t testing.TB, name string, create func(dir string)) string {
 // Python returns an interpreter that has the packages of requirements.txt in this folder.
 func Python(t testing.TB) string {
 	t.Helper()
+	defer lock(t, filepath.Join(os.TempDir(), "millrace-python"))()
+	dir := Venv(t, "python", inCheckout(t, "conformance/install/requirements.txt"))
+	return filepath.Join(dir, "venv", "bin", "python")
+}
+
+// Venv is Once for a virtual environment, in the subfolder venv. One of the files is its requirements.txt.
+func Venv(t testing.TB, client string, files ...string) string {
+	t.Helper()
 	Need(t, "python3")
+	// pyenv chooses the interpreter by this file in the working directory.
+	return Once(t, client, append(files, inCheckout(t, ".python-version")),
+		[]string{"python3", "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "--no-compile", "-r", "requirements.txt"})
+}
+
+// inCheckout returns the path of a file of the repository.
+func inCheckout(t testing.TB, name string) string {
+	t.Helper()
 	root, err := moduleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer lock(t, filepath.Join(os.TempDir(), "millrace-python"))()
-	dir := Once(t, "python", []string{filepath.Join(root, "conformance", "install", "requirements.txt")},
-		[]string{"python3", "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "--no-compile", "-r", "requirements.txt"})
-	return filepath.Join(dir, "venv", "bin", "python")
+	return filepath.Join(root, name)
 }
 
 // lock keeps the tests of other packages from installing the same thing at the same time.

@@ -88,9 +88,7 @@ func psql(t *testing.T, path string) []string {
 }
 
 func python(t *testing.T, path string) []string {
-	install.Need(t, "python3")
-	dir := install.Once(t, "pgclients-python", []string{"scripts/requirements.txt"},
-		[]string{"python3", "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "--no-compile", "-r", "requirements.txt"})
+	dir := install.Venv(t, "pgclients-python", "scripts/requirements.txt")
 	return []string{filepath.Join(dir, "venv", "bin", "python"), "-u", path}
 }
 

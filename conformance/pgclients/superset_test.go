@@ -86,9 +86,9 @@ type superset struct {
 
 // startSuperset starts the server with its default settings, and so on SQLite.
 func startSuperset(t *testing.T) *superset {
-	install.Need(t, "python3")
+	python := filepath.Join(install.Conda(t, "python=3.12"), "bin", "python") // the newest that Superset supports
 	dir := install.Once(t, "pgclients-superset", []string{"testdata/superset/requirements.txt"},
-		[]string{"python3", "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "--no-compile", "--no-deps", "-r", "requirements.txt"})
+		[]string{python, "-m", "venv", "venv"}, []string{"venv/bin/pip", "install", "--quiet", "--no-compile", "--no-deps", "-r", "requirements.txt"})
 	home, port := t.TempDir(), rig.FreePort(t)
 	command := func(args ...string) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(dir, "venv", "bin", "superset"), args...)

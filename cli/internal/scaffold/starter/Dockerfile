@@ -1,7 +1,7 @@
 # go.mod takes Millrace from a clone outside this folder, so copy the dependencies here first:
 #
 #   go mod vendor && docker build -t starter:v1 .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN test -d vendor || { echo 'run "go mod vendor" first' >&2; exit 1; }
