@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"iter"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/log/internal/coord"
@@ -97,7 +98,10 @@ func (e *env) emit(b coord.Batch, groups ...*group) {
 }
 
 // memberID returns a unique member ID: the prefix and a random UUID.
-func (e *env) memberID(prefix string) string { return prefix + "-" + e.uuid() }
+func (e *env) memberID(prefix string) string {
+	const maxPrefixBytes = 1 << 10 // with all of a client's ID, the result might not fit into a string of a record
+	return strings.ToValidUTF8(prefix[:min(len(prefix), maxPrefixBytes)], "") + "-" + e.uuid()
+}
 
 func (e *env) uuid() string {
 	var u [16]byte

@@ -68,7 +68,7 @@ func TestUnauthenticatedClientsHoldOneAnswer(t *testing.T) {
 	}()
 	w := &wiretest.Client{T: t, Conn: client}
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName = 3, strings.Repeat("x", 60_000)
+	req.Version, req.ClientSoftwareName = 3, strings.Repeat("x", 32_000)
 	w.Send(wiretest.Frame(req, 1))
 	if _, err := io.ReadFull(w, make([]byte, 1)); err != nil { // the answer is on its way
 		t.Fatal(err)

@@ -65,6 +65,9 @@ func (c *conn) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
 		}
 		replyBuffers.Put(buf)
 	}()
+	if f == nil {
+		return 0, fmt.Errorf("the answer to %s would have a string of more than 32767 bytes; use shorter names", kmsg.NameForKey(resp.Key()))
+	}
 	p := progress{transfers: r.startTransfers(r.Streams.FrameSize(f), c.tooSlowToRead)}
 	defer p.finish()
 	if len(r.Streams) > 0 && c.socket != nil {

@@ -18,7 +18,7 @@ const spliceBytes = 8 << 10
 
 // Encode returns a response's frame as buffers that alias dst and the response's records,
 // and returns dst, possibly grown, for reuse. A stream contributes only its head, as a
-// separate buffer.
+// separate buffer. The frame is nil if a string is too long, as when a message repeats a name of 32 KiB.
 func Encode(dst []byte, correlation int32, resp kmsg.Response, streams Streams) (frame net.Buffers, kept []byte) {
 	e := fetchFrame{b: dst[:0], flexible: resp.IsFlexible(), streams: streams}
 	switch resp := resp.(type) {
@@ -27,7 +27,9 @@ func Encode(dst []byte, correlation int32, resp kmsg.Response, streams Streams) 
 	case *kmsg.ShareFetchResponse:
 		e.shareResponse(correlation, resp)
 	default:
-		dst = appendResponse(dst[:0], correlation, resp)
+		if dst = appendResponse(dst[:0], correlation, resp); dst == nil {
+			return nil, nil
+		}
 		return net.Buffers{dst}, dst
 	}
 	return e.pieces(), e.b

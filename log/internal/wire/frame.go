@@ -109,6 +109,7 @@ func (r Walked) Decode() (kmsg.Request, error) {
 //	length i32 | correlation i32 | tags (flexible, never ApiVersions) | body
 //
 // ApiVersions always gets header version 0: the client does not know our versions yet.
+// It returns nil if a string is too long for the protocol.
 func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
@@ -116,7 +117,9 @@ func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	if resp.IsFlexible() && resp.Key() != KeyApiVersions {
 		dst = append(dst, 0)
 	}
-	dst = resp.AppendTo(dst)
+	if dst = resp.AppendTo(dst); dst == nil {
+		return nil
+	}
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"slices"
@@ -87,4 +88,20 @@ func servedKeys(t testing.TB) (keys []int16) {
 		keys = append(keys, key)
 	}
 	return keys
+}
+
+// kmsg cannot encode a string of more than 32767 bytes, so a request must not bring one, and a response must not panic.
+func TestStringsBeyondTheProtocolsLimit(t *testing.T) {
+	for size, valid := range map[int]bool{32767: true, 32768: false} {
+		text := strings.Repeat("x", size)
+		body := append(binary.AppendUvarint(nil, uint64(size+1)), text+"\x01\x00"...) // a name, an empty version, no tags
+		if _, err := shapeOf(KeyApiVersions, 3).walk(body); (err == nil) != valid {
+			t.Errorf("a request with %d bytes: %v", size, err)
+		}
+		resp := kmsg.NewPtrSASLAuthenticateResponse()
+		resp.ErrorMessage = &text
+		if frame, _ := Encode(nil, 1, resp, nil); (frame != nil) != valid {
+			t.Errorf("a response with %d bytes has %d buffers", size, len(frame))
+		}
+	}
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 )
 
 // Limits of a request's unknown tagged fields. No client sends any today; they
@@ -179,10 +180,11 @@ func (w *walker) text(n int) bool {
 	return w.skip(max(n, 0))
 }
 
-// stringLen reads a string's length; -1 is null.
+// stringLen reads a string's length; -1 is null. As in Kafka, a compact string is no longer than a plain one can be.
 func (w *walker) stringLen(flexible bool) (int, bool) {
 	if flexible {
-		return w.length(true)
+		n, ok := w.length(true)
+		return n, ok && n <= math.MaxInt16
 	}
 	if len(w.src) < 2 {
 		return 0, false
