@@ -92,24 +92,47 @@ func TestAddedOperatorIsRebuiltAtAnyTime(t *testing.T) {
 			copied + "  out: {from: total, file: DIR/" + sink + ".csv, format: {csv: {header: false}}}\n"
 	}
 	for _, name := range []string{"all", "total"} {
-		for _, runsBefore := range []int{0, 2} {
-			t.Run(fmt.Sprint(name, " after ", runsBefore), func(t *testing.T) {
-				slowUnless(t, name == "all" && runsBefore == 0)
+		for _, beganEmpty := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " ", beganEmpty), func(t *testing.T) {
+				slowUnless(t, name == "all" && !beganEmpty)
 				j := newEditedJob(t, heldSales...)
 				j.do("run", copied).want(t, exitOK)
 				j.write("sales.csv", append(heldSales[:3:3], "d,100,2026-01-01 12:00")...)
-				for range runsBefore {
-					if o := j.do("run", added("partial")); o.status != exitOK || strings.Contains(o.stderr, "added after") {
-						t.Fatalf("the run fails or warns:\n%s", o.stderr)
-					}
+				if beganEmpty {
+					j.do("run", added("partial"), "--drop-state", "all").want(t, exitOK)
 					j.wantLast("partial.csv", "set,100")
-					j.do("plan", added("partial")).want(t, exitOK, "added after input was read", "--rebuild-state once")
+					j.do("plan", added("partial")).want(t, exitOK, "--rebuild-state once")
 				}
 				j.do("run", added("out"), "--rebuild-state", name).want(t, exitOK)
 				j.wantLast("out.csv", "set,162")
 				j.do("run", added("out"), "--rebuild-state", name).want(t, exitOK, "it is not needed")
 			})
 		}
+	}
+}
+
+// A total that was moved behind an existing dedup counted the rows that the dedup held a second time. Moved the other
+// way, it missed them.
+func TestMovedReadersCountEachRowOnce(t *testing.T) {
+	version := func(total, rows, file string) string {
+		return "operators:\n  once: {from: sales, dedup: {by: [shop, amount], within: 1m}}\n  total: {from: " + total + ", aggregate: {compute: {sum: sum(amount)}}}\n" +
+			"sinks:\n  unique: {from: once, file: DIR/unique.jsonl}\n  rows: {from: " + rows + ", file: DIR/rows.jsonl}\n" +
+			"  out: {from: total, file: DIR/" + file + ", format: {csv: {header: false}}}\n"
+	}
+	for _, move := range [][3]string{{"sales", "once", "a second time"}, {"once", "sales", "would miss"}} {
+		t.Run("to "+move[1], func(t *testing.T) {
+			from, to, harm := move[0], move[1], move[2]
+			j := newEditedJob(t, heldSales...)
+			j.do("run", version(from, from, "old.csv")).want(t, exitOK)
+			j.write("sales.csv", append(heldSales[:3:3], "d,100,2026-01-01 12:00")...)
+			for _, command := range []string{"plan", "run"} {
+				j.do(command, version(to, from, "old.csv")).want(t, exitFailed, harm, "--rebuild-state total")
+				j.do(command, version(from, to, "old.csv")).want(t, exitFailed, harm, "--drop-state rows")
+			}
+			j.do("run", version(to, to, "new.csv"), "--rebuild-state", "total", "--drop-state", "rows").want(t, exitOK)
+			j.wantLast("new.csv", "set,162")
+			j.do("run", version(to, to, "new.csv")).want(t, exitOK)
+		})
 	}
 }
 

@@ -44,6 +44,9 @@ type Fingerprints struct {
 	Paths   map[string][]string          `json:"paths,omitempty"`
 	Columns map[string]map[string]string `json:"columns,omitempty"`
 	Streams map[string][]string          `json:"streams,omitempty"`
+	// Holders holds the nearest holders before each keyed operator and sink; see fingerprint_holders.go. It is nil, and
+	// not empty, if an earlier release wrote the record.
+	Holders map[string][]string `json:"holders,omitzero"`
 	// Parts holds the PartHash of each part of a query that keeps a stream, by stable name.
 	Parts map[string]string `json:"parts,omitempty"`
 	// Selected holds, for each aggregate that is a part of a query, the names of the query's columns.
@@ -86,6 +89,7 @@ func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
 		maps.Equal(f.Programs, o.Programs) && maps.Equal(f.Newest, o.Newest) &&
+		(o.Holders == nil || maps.EqualFunc(f.Holders, o.Holders, slices.Equal)) &&
 		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && f.hasColumnsOf(o)
 }
 
@@ -112,7 +116,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
-		Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
+		Holders: c.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}

@@ -57,6 +57,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	stored := p.stored[s.stableName]
 	s.Entries = stored.entries()
 	columns, misfit := conversionOf(p, n), p.past.whyPartUnfit(n)
+	moved := p.past.whyMoved(n)
 	s.discard = discardOf(p.past, columns)
 	switch {
 	case p.changelogLost() && !p.past.isNew(n): // it is unknown which operators' records are lost
@@ -76,6 +77,8 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 		s.set(unfit, "it is new, and lacks the table rows that earlier runs have read")
 	case misfit != "":
 		s.set(unfit, misfit)
+	case moved != "":
+		s.set(unfit, moved)
 	case p.past.needsEarlierRows(n), p.past.isNew(n) && p.past.hadInput(n) && slices.Contains(p.policy.Rebuild, n.Name):
 		s.set(unfit, isNew)
 	case columns != nil:
@@ -88,6 +91,8 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	}
 	if s.change != unfit && p.past.isAddedLate(n) {
 		s.set(stale, cmp.Or(s.Reason, addedLate))
+		s.stale, s.verdict = []*dsl.Node{n}, addedLate
+	} else if s.cause == isNew && p.policy.drops(n.Name) {
 		s.stale, s.verdict = []*dsl.Node{n}, addedLate
 	}
 	checkClock(p, &s)

@@ -92,7 +92,7 @@ func recordLosses(p *planner, found []OperatorState) {
 		if n == nil || !keepsStreams(n) || plan.EmitsChanges(n) || s.Fate == StateRebuilt {
 			continue
 		}
-		if s.verdict == addedLate && !s.dropped || s.dropped && s.cause == isNew {
+		if s.verdict == addedLate && (!s.dropped || s.cause == isNew) {
 			cause = "it was added after input was read"
 		} else if s.verdict == nullsHeld && s.acceptsNulls {
 			cause = "rows that it held lack a column that was added to its input"

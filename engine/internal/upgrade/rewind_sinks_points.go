@@ -84,7 +84,7 @@ func (r *rewind) explainPoint() {
 	}
 	for i, e := range r.effects {
 		if e.Kind == dsl.Source.String() && e.Rows > 0 {
-			r.effects[i].Effect += "; that is " + where + ", the last place before the time at which queries can tell old results from new"
+			r.effects[i].Effect += "; that is " + where + ", the nearest place in the input at which queries can tell old results from new"
 		}
 	}
 }
