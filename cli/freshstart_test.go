@@ -24,7 +24,25 @@ sinks: {rows: {from: in, topic: rows}, table: {from: counts, topic: %[1]s-counts
 	millrace(t, "", "pipeline", "delete", "p", "-b", addr, "--yes").want(t, 0)
 	run("p").want(t, 1, "topic rows has the results of an earlier run", "millrace topic delete rows")
 	millrace(t, "", "topic", "delete", "rows", "-b", addr).want(t, 0)
+	run("p").want(t, 1, "nothing would delete its outdated rows", "millrace topic delete p-counts")
+	millrace(t, "", "topic", "delete", "p-counts", "-b", addr).want(t, 0)
 	run("p").want(t, 0, "1 row in")
+}
+
+// A second run without --data added a second file with the same rows.
+func TestAFreshStartRefusesAFolderWithResults(t *testing.T) {
+	t.Parallel()
+	for _, options := range []string{"", ", partition_by: {odd: n % 2}"} {
+		out := t.TempDir()
+		if err := os.WriteFile(filepath.Join(out, "other.parquet"), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		run := []string{"run", "--listen", "none", "--admin-listen", "none", file(t, "p.yaml", fmt.Sprintf(
+			"{pipeline: p, sources: {in: {file: %q, schema: {n: int64}}}, sinks: {out: {from: in, directory: {path: %q%s}}}}", file(t, "in.jsonl", `{"n":1}`+"\n"), out, options))}
+		millrace(t, "", run...).want(t, 0)
+		millrace(t, "", run...).want(t, 1, "has the results of an earlier run", "remove its files", "--drop-state out")
+		millrace(t, "", append(run, "--drop-state", "out")...).want(t, 0)
+	}
 }
 
 // A run without --data answered 202, and a restart had forgotten the rows.

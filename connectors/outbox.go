@@ -59,6 +59,9 @@ type OutboxPlan struct {
 	// and every take-over call it. So does each writer: at its start, after an outage and every minute. It returns
 	// ErrTransient in an outage.
 	Verify func(ctx context.Context, env Env, d Delivered) (Finding, error)
+	// EarlierResults, if set, is called before a pipeline's first epoch. It describes the target if that has the rows of an
+	// earlier run, which would then count twice, and says how to clear it. Otherwise it returns "" for both.
+	EarlierResults func(ctx context.Context, env Env) (target, remedy string, err error)
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)
 }

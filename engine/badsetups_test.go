@@ -262,7 +262,7 @@ func TestForeignSpreadTopics(t *testing.T) {
 	for remedy, spec := range map[string]client.TopicSpec{
 		"millrace config set topic/p.exchange cleanup.policy=delete retention.ms=-1": {Name: "p.exchange", Partitions: 12, Configs: map[string]string{"retention.ms": "60000"}},
 		"millrace topic delete p.exchange":                                           {Name: "p.exchange", Partitions: 3},
-		"millrace config set topic/p.shards cleanup.policy=compact":                  {Name: "p.shards", Partitions: 6},
+		"millrace config set topic/p.shards cleanup.policy=compact":                  {Name: "p.shards", Partitions: 6, Configs: map[string]string{"retention.ms": "60000"}},
 	} {
 		t.Run(remedy, func(t *testing.T) {
 			inBadSite(t, func(t *testing.T, s *badSite) {

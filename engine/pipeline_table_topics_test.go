@@ -59,6 +59,7 @@ func (s *site) expectShopsTotal(want int, lines ...string) {
 		s.t.Errorf("with %q the results are %q, want the total %d", lines, rows, want)
 	}
 	s.deletePipeline()
+	s.must(s.client.DeleteTopics(s.t.Context(), "out"))
 }
 
 // remediesIn returns the lines that a refusal offers for a table, and for its changes.

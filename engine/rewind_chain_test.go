@@ -653,7 +653,7 @@ func TestASharedTopicWithoutProducerIDsIsDivided(t *testing.T) {
 		c.sell(20)
 		c.stop("mended_price")
 		c.refusal(time.Time{}, "also has the records of mended_other",
-			"stop the writers, give each a new topic, and rewind each to earliest; then delete the readers, and run them on those topics")
+			"stop the writers, give each a new topic, and rewind each to earliest; then delete the readers and their results, and run them on those topics")
 
 		c.files = []string{strings.Replace(statelessPrice, "~-priced", "~-passed", 1), strings.Replace(other, "~-priced", "~-other", 1), patient(reportOf("passed", "other"))}
 		for i, name := range []string{"price", "other"} {

@@ -30,7 +30,7 @@ func (c *chainSite) remove(name string) {
 			tune(o)
 		}
 		if o.Graph.Name == name && o.State == nil {
-			o.State = &StatePolicy{Drop: []string{"out", "windows"}}
+			o.State = &StatePolicy{Drop: []string{"out", "windows", "total"}}
 		}
 	}
 }

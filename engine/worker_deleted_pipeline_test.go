@@ -49,7 +49,9 @@ func TestDeleteMakesRoomForAFreshStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.deletePipeline()
+		s.must(s.client.DeleteTopics(t.Context(), "out"))
 		s.start(totalsFile, Options{})
+		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1}))
 		s.addAndExpect(5, 5)
 	})
 }

@@ -36,8 +36,12 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 		if s.Plan.TemporaryLog {
 			resume = "with --data DIR, later runs continue instead"
 		}
+		harm := "they would count twice"
+		if n.Table != nil && n.Sink.Log != nil {
+			harm = "nothing would delete its outdated rows"
+		}
 		faults = append(faults, Fault{
-			Node: n, Problem: s.Plan.Graph.Hide(target + " has the results of an earlier run, and this one starts from scratch, so they would count twice"),
+			Node: n, Problem: s.Plan.Graph.Hide(target + " has the results of an earlier run, and this one starts from scratch, so " + harm),
 			Fix: s.Plan.Graph.Hide(fmt.Sprintf("%s, or append all the same with --drop-state %s; %s", remedy, n.Name, resume)),
 		})
 	}
@@ -73,8 +77,11 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (targ
 	if sink := s.Sinks()[n]; sink != nil {
 		return sink.EarlierResults()
 	}
-	// A table's rows replace those of the earlier run. Without transactions, records can also be those of a first epoch that failed.
-	if n.Sink.Log == nil || n.Table != nil || s.Plan.TemporaryLog || w.options.AtLeastOnce {
+	if outbox := n.Sink.Outbox; outbox != nil && outbox.EarlierResults != nil {
+		return outbox.EarlierResults(ctx, s.Connector(n))
+	}
+	// Without transactions, records can also be those of a first epoch that failed.
+	if n.Sink.Log == nil || s.Plan.TemporaryLog || w.options.AtLeastOnce {
 		return "", "", nil
 	}
 	topics := []string{n.Sink.Topic}

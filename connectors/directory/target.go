@@ -95,6 +95,19 @@ func publish(temp, final string) error {
 	return vfs.OS().SyncDir(dir)
 }
 
+// Keys implements lake.Target.
+func (t *target) Keys(_ context.Context, found func(string) bool) error {
+	return fs.WalkDir(os.DirFS(t.root), ".", func(key string, entry fs.DirEntry, err error) error {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil
+		case err == nil && !entry.IsDir() && !found(key):
+			return fs.SkipAll
+		}
+		return err
+	})
+}
+
 // Close implements lake.Target.
 func (*target) Close() error { return nil }
 

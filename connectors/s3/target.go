@@ -19,6 +19,11 @@ func (t target) Create(ctx context.Context, key string, write func(io.Writer) er
 	return t.Bucket.Create(ctx, t.folder+key, write)
 }
 
+// Keys implements lake.Target.
+func (t target) Keys(ctx context.Context, found func(string) bool) error {
+	return t.List(ctx, objectstore.Listing{Prefix: t.folder}, func(o objectstore.Object) bool { return found(o.Key[len(t.folder):]) })
+}
+
 // check tests the bucket and the keys by listing. Keys that may only write are fine.
 func (t target) check(ctx context.Context, anonymous bool) error {
 	err := t.List(ctx, objectstore.Listing{Prefix: t.folder, PageSize: 1}, func(objectstore.Object) bool { return false })

@@ -2,6 +2,7 @@ package lake
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -61,6 +62,9 @@ func PlanSink(in connectors.SinkInput, place string, open func(connectors.Env) (
 	outbox := &connectors.OutboxPlan{
 		Writers: int(in.Config.Get("writers").Int), MaxBytes: roll.Get("size").Int, Every: roll.Get("every").Duration,
 		MaxBacklog: backlog.Int, Layout: p.layout(in.Format),
+		EarlierResults: func(ctx context.Context, env connectors.Env) (target, remedy string, err error) {
+			return p.earlierResults(ctx, env, place, open)
+		},
 		New: func(env connectors.Env) (connectors.OutboxSink, error) {
 			target, err := open(env)
 			if err != nil {

@@ -46,5 +46,7 @@ type Target interface {
 	// Create stores what write produces, whole or not at all, and durably. If the key exists, it leaves that
 	// object alone and succeeds. If write fails, it returns that error.
 	Create(ctx context.Context, key string, write func(io.Writer) error) error
+	// Keys calls found with the keys that Create has made, among others and in any order, until it returns false.
+	Keys(ctx context.Context, found func(key string) bool) error
 	Close() error
 }
