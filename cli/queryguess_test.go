@@ -536,3 +536,12 @@ func TestQueryOfAMisnamedFile(t *testing.T) {
 	query(t, path, "").want(t, 1, "line 1 is not valid JSON", "--input-format csv")
 	query(t, path, "--input-format csv").wantAnswer(t, "k,n;a,1")
 }
+
+// A producer had renamed price to Price, and the sum left out the later rows without a word.
+func TestQueryNotesTwoSpellingsOfAField(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.json", `{"id":1,"price":5}`+"\n"+`{"id":2,"Price":7}`)
+	query(t, "SELECT sum(price) FROM '"+path+"'", "").wantAnswer(t, "sum;5", "price and Price are two columns")
+	query(t, "SELECT sum(coalesce(price, \"Price\")) FROM '"+path+"'", "").wantAnswer(t, "sum;12", "two columns")
+	query(t, "SELECT sum(id) FROM '"+path+"'", "").wantAnswer(t, "sum;3")
+}

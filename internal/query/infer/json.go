@@ -97,8 +97,25 @@ func (s *Source) readJSON(in *sample) error {
 			s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: convertJSON}, "%s has values of several types and is read as json", c.Name())
 		}
 	}
+	s.noteSpellings()
 	s.findTimes()
 	return nil
+}
+
+// noteSpellings notes the fields that differ only in case. Each is a column of its own, so a sum of one omits the other's rows.
+func (s *Source) noteSpellings() {
+	first := map[string]*Column{}
+	for _, c := range s.Columns {
+		folded := strings.ToLower(c.Name())
+		other := first[folded]
+		if other == nil {
+			first[folded] = c
+			continue
+		}
+		for _, name := range []string{other.Name(), c.Name()} {
+			s.note(Finding{Column: name}, "%s and %s are two columns; if they mean the same, combine them with coalesce", other.Name(), c.Name())
+		}
+	}
 }
 
 // limitColumns drops the columns of JSON beyond maxColumns.
