@@ -55,6 +55,9 @@ func formulaOperands(n ast.Node) []ast.Node {
 // expectFormula gives each operation of an argument an empty formula, which addFormula completes. More than MaxDepth
 // operations get none, since the work for a row grows with the square of their number.
 func (c *checker) expectFormula(arg ast.Node) {
+	if c.opts.FloatLiterals { // stored keys were rounded from float64
+		return
+	}
 	var operations []ast.Node
 	for todo := []ast.Node{arg}; len(todo) > 0; todo = todo[1:] {
 		if operands := formulaOperands(todo[0]); operands != nil {
