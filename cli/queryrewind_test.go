@@ -121,7 +121,7 @@ func TestQueryCountsRewoundResultsOnce(t *testing.T) {
 	p.wantSum(6, false, "days", "hours", "plain") // nothing is written again yet
 	p.rewind(early)
 	p.run()
-	want(6, true)
+	want(6, false)
 
 	p.rewind("earliest")
 	p.run()

@@ -203,13 +203,15 @@ sinks:
 charts:
   month: {from: short, show: line, y: n, last: 30d}
 `)
-	p.command("topic create -p 1 short open")
+	p.command("topic create -p 1 short")
+	p.command("topic create -p 1 open")
 	p.command("topic create -p 1 table -c retention.ms=604800000")
 	const remedy = "config set topic/table cleanup.policy=compact"
 	p.produce("lima 01", "oslo 02", "oslo 03", "oslo 04")
-	for _, command := range []string{"lint FILE --connect", "plan FILE", "run FILE --data " + p.data} {
-		p.command(command).want(t, exitFailed, remedy)
-	}
+	path := file(t, "p.yaml", p.text)
+	millrace(t, "", "lint", path, "--connect", "-b", p.addr).want(t, exitUsage, remedy)
+	millrace(t, "", "plan", path, "-b", p.addr).want(t, exitFailed, remedy)
+	millrace(t, "", "run", path, "--data", p.data, "-b", p.addr).want(t, exitFailed, remedy)
 	p.command("config unset topic/table retention.ms") // a compacted topic could not be trimmed below
 	p.run()
 

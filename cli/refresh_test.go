@@ -107,6 +107,7 @@ func TestRebuildReadsTheTable(t *testing.T) {
 	}
 	j.do("run", version("total > 10", "out")).want(t, exitOK)
 	j.write("sales.csv", "d,7,2026-01-01 12:00")
+	j.do("run", version("total > 10", "out"), "--accept-gap").want(t, exitOK)
 	for _, command := range []string{"plan", "run"} {
 		j.do(command, version("total > 1", "out")).want(t, exitFailed, "--rebuild-state sum", "cannot be rebuilt in place", "a new file")
 	}

@@ -28,7 +28,8 @@ var lenientSchemas = map[string]string{
 }
 
 // TestRemoteReleaseResumes: the release was killed with schemas in its registry, an open delivery in an
-// outbox, and marks for files that it had read. The directory has moved since.
+// outbox, and marks for files that it had read. The directory has moved since. Those marks hold only modification times,
+// which the archive has not kept, so the user must confirm that the files are the same.
 func TestRemoteReleaseResumes(t *testing.T) {
 	testseed.Slow(t) // it waits for the source to find a new file, and cannot run in parallel
 	for _, archive := range stateArchives(t, "remote") {
@@ -36,7 +37,7 @@ func TestRemoteReleaseResumes(t *testing.T) {
 		unpack(t, archive, dir)
 		t.Chdir(dir)
 		requests := receiveHooks(t, math.MaxInt64)
-		b := start(t, "run", filepath.Join(filepath.Dir(archive), "remote.yaml"), "--data", "data", "--listen", addr, "--registry-listen", "127.0.0.1:0")
+		b := start(t, "run", filepath.Join(filepath.Dir(archive), "remote.yaml"), "--data", "data", "--listen", addr, "--registry-listen", "127.0.0.1:0", "--accept-gap")
 		registry := registryOf(t, b)
 		for subject, schema := range lenientSchemas {
 			stored := askRegistry(t, registry+"/subjects/"+subject+"/versions/1", nil)

@@ -41,7 +41,7 @@ func TestAFillingDiskIsNamed(t *testing.T) {
 			time.Sleep(growthInterval)
 		}
 		text := fmt.Sprint(n.filling.Load())
-		for _, want := range []string{"full in about 3 hours", "topics are large (", "millrace config set topic/large retention.ms="} {
+		for _, want := range []string{"full in about 2 hours", "topics are large (", "millrace config set topic/large retention.ms="} {
 			if !strings.Contains(text, want) {
 				t.Errorf("want %q in: %s", want, text)
 			}

@@ -45,7 +45,8 @@ func (d *jsonDecoder) respellingOf(o *jsonObject, key []byte) *respelling {
 
 // noteRespelling notes the value at p of a part that has a respelling.
 func (d *jsonDecoder) noteRespelling(part *layoutPart, v []byte, p int) {
-	if r := part.respelling; jsonscan.Literal(v, p, "null") == 0 {
+	if jsonscan.Literal(v, p, "null") == 0 {
+		r := part.respelling
 		r.row, r.key = d.row, append(r.key[:0], part.key...)
 		d.respelled = d.row
 	}

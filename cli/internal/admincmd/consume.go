@@ -45,7 +45,7 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 record whose timestamp is older, wherever it lies in the topic.
 
 --share reads the topic as a queue: the members of a share group divide its records among them,
-and each record is accepted once it is printed. A new group starts at the topic's end. Without
+and each record is accepted once it is printed. A new group starts at the first record. Without
 --follow the command ends when the group has no records left.
 
 On a terminal, or with --decode, keys and values of a registered schema are printed as JSON.

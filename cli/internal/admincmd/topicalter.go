@@ -114,6 +114,9 @@ func trim(ctx context.Context, c *cobra.Command, adm *kadm.Client, chosen kadm.T
 			case !done && before > end.Offset, errors.Is(resp.Err, kerr.OffsetOutOfRange):
 				errs = append(errs, fmt.Errorf("%s/%d ends at %d: cannot trim to %d", list.Topic, p, end.Offset, before))
 				continue
+			case errors.Is(resp.Err, kerr.PolicyViolation):
+				errs = append(errs, fmt.Errorf("%s/%d: %w A topic can be trimmed only if its cleanup.policy includes delete, and no import is under way", list.Topic, p, resp.Err))
+				continue
 			case resp.Err != nil:
 				errs = append(errs, fmt.Errorf("%s/%d: %w", list.Topic, p, resp.Err))
 				continue

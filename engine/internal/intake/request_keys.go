@@ -88,7 +88,8 @@ func (k *requestKeys) stored(batch []*request, at span) {
 		return
 	}
 	for _, r := range batch {
-		if k.next += int64(len(r.records)); r.keyed {
+		k.next += int64(len(r.records))
+		if r.keyed {
 			k.add(r.id, k.next-1)
 		}
 	}

@@ -59,7 +59,7 @@ func TestValues(t *testing.T) {
 		{"float64", float(1234567.5), `1234567.5`, false},
 		{"float64", float(1e300), `1e+300`, false},
 		{"float64", float(math.NaN()), `"NaN"`, false},
-		{"string", text("\"\n\xff"), `"\"\n\ufffd"`, false},
+		{"string", text("\"\n\xff"), `"\"\n` + "\ufffd" + `"`, false},
 		{"string", text(x(10 << 20)), `"` + x(1024) + `…"`, true},
 		{"string", text(x(1023) + "€"), `"` + x(1023) + `…"`, true},
 		{"string", text(x(1020) + "hunter2!"), `"` + x(1020) + `${P}…"`, true},

@@ -21,7 +21,7 @@ func Rewritten(env connectors.Env, problem, otherwise string) error {
 		return &connectors.SetupError{Problem: problem, Fix: "start again once the file is complete"}
 	}
 	return &connectors.SetupError{Problem: problem,
-		Fix: "to compute everything again from the input as it is now, run " + shell.Rewind(env.Pipeline, "earliest --accept-gap") + "; " + otherwise}
+		Fix: "to compute everything again from the input as it is now, run " + shell.Rewind(env.Pipeline, "earliest --accept-gap") + ", whose preview names the sinks that keep their old rows; " + otherwise}
 }
 
 // RefuseTemporaryLog is the check of a source that acknowledges what it receives, so that the sender forgets it.
