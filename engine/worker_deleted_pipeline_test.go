@@ -50,8 +50,8 @@ func TestDeleteMakesRoomForAFreshStart(t *testing.T) {
 		}
 		s.deletePipeline()
 		s.must(s.client.DeleteTopics(t.Context(), "out"))
-		s.start(totalsFile, Options{})
 		s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "out", Partitions: 1}))
+		s.start(totalsFile, Options{})
 		s.addAndExpect(5, 5)
 	})
 }
