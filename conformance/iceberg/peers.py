@@ -86,7 +86,7 @@ def parse(condition: str) -> tuple[Any, Any]:
     column, operator, *literal = condition.split(" ", 2)
     values = [json.loads(text.replace("'", '"')) for text in literal]
     predicate, kind = OPERATORS[operator]
-    java: dict[str, Any] = {"type": kind, "term": column} | {"value": value for value in values}
+    java: dict[str, Any] = {"type": kind, "term": column} | ({"value": values[-1]} if values else {})
     if operator == "<":  # for Java's reader, null is less than every value
         java = {"type": "and", "left": java, "right": {"type": "not-null", "term": column}}
     return predicate(column, *values), java
@@ -131,7 +131,7 @@ def compare(readers: str, name: str, got: str, want: str, *conditions: str) -> s
                 )
                 if extra or missing:
                     faults.append(f"where {condition}, {reader} also finds [{extra}] and misses [{missing}]")
-            except Exception as error:
+            except Exception as error:  # noqa: BLE001 - any failure of a reader is a finding
                 faults.append(f"where {condition}, {reader} fails: {error!r}")
     if faults:
         raise ValueError("\n".join(faults))
@@ -172,6 +172,6 @@ for line in sys.stdin:
     called, *arguments = json.loads(line)
     try:
         reply = {"result": next(f for f in functions if f.__name__ == called)(*arguments)}
-    except Exception:
+    except Exception:  # noqa: BLE001 - the test gets the error as its reply
         reply = {"error": traceback.format_exc(limit=-1)}
     print(json.dumps(reply), flush=True)

@@ -27,7 +27,7 @@ check("inspectdb", *(line for line in lines if line and not line.startswith("#")
 completed = source.getvalue().replace("managed = False", "app_label = 'shop'")
 completed = "\n".join("    id = models.BigIntegerField(primary_key=True)" if line.startswith("    id =") else line for line in completed.splitlines())
 module: dict[str, object] = {"__name__": __name__}
-exec(completed, module)
+exec(completed, module)  # noqa: S102 - the generated model is what is tested
 sales = django.apps.apps.all_models["shop"]["sales"].objects
 
 rows("rows", sales.filter(city="Oslo", id__lt=8).order_by("id").values_list().iterator())
