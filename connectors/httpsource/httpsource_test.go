@@ -82,9 +82,9 @@ func wantSetupError(t *testing.T, err error, text string) {
 
 func TestPlanRefuses(t *testing.T) {
 	for keys, want := range map[string]string{
-		`http_server: ":8080"`:                                                   "needs tls",
-		`http_server: {listen: "192.0.2.1:80", token: hunter2}`:                  "needs tls",
-		`http_server: {listen: "0.0.0.0:80", tls: {cert: c, key: k}}`:            "a token or secret",
+		`http_server: ":8080"`: "needs tls",
+		`http_server: {listen: "192.0.2.1:80", token: hunter2}`:       "needs tls",
+		`http_server: {listen: "0.0.0.0:80", tls: {cert: c, key: k}}`: "a token or secret",
 		`http_server: "8080"`:                                                    "host:port",
 		`http_server: {listen: "127.0.0.1:0", path: events}`:                     "begin with /",
 		`http_server: {listen: "127.0.0.1:0", token: ""}`:                        "empty token",
