@@ -348,14 +348,6 @@ sinks: {o: {from: f, topic: {name: out, forward: true}, format: csv}}`, func(t *
 	})
 }
 
-// warningLines passes on each line of a log.
-type warningLines chan string
-
-func (w warningLines) Write(line []byte) (int, error) {
-	w <- string(line)
-	return len(line), nil
-}
-
 // A filter between keyed topics dropped the keys, so the records of each key were scattered over all partitions.
 func TestRowsKeepTheirKeys(t *testing.T) {
 	inLetterSite(t, "topic: in, schema: {v: [int64]}", `operators:
