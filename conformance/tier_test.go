@@ -229,6 +229,8 @@ func (h *history) pipeline(t *testing.T) {
 	rig.Until(t, hasTotals)
 
 	rig.Must(t, "pipeline", "rewind", rig.WriteFile(t, "pipeline.yaml", edited), "--to", timeOfRow(335).Format(time.RFC3339), "--brokers", h.Brokers, "--yes")
-	rig.Until(t, func() error { return h.prints(t, totals(0, 335), "copies", "--compute", countAndSum) })
+	// No rewind point lies within the first commit, so the rewind goes back to the beginning.
+	rig.Until(t, func() error { return h.prints(t, totals(0, 0), "copies", "--compute", countAndSum) })
+	rig.Until(t, func() error { return h.prints(t, totals(0), "recount:copies", "--compute", countAndSum) })
 	rig.Until(t, hasTotals)
 }
