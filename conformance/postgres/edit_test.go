@@ -127,7 +127,7 @@ func copiesIntoTheSameTypes(t *testing.T, db *database) {
 
 const joinedPipeline = `pipeline: joined
 sources:
-  clicks: {topic: clicks, schema: {n: int64, id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
+  clicks: {topic: clicks, schema: {n: int64, id: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s, max_ahead: unlimited}}
   ads:
     postgres: {url: %[1]q, table: ads}
     schema: {id: int64, price: int64%[2]s}

@@ -77,7 +77,7 @@ func refusesTwoSpellings(t *testing.T, db *database) {
 func refusesToSplitAChangefeed(t *testing.T, db *database) {
 	other, data := db.name+"_other", t.TempDir()
 	db.must(createTwo, "create role "+other+" superuser login")
-	pipeline := strings.Replace(db.copies("t", "u"), plainTable, plainStream, 1) + "  shown: {from: u, stdout: shown}\n"
+	pipeline := strings.Replace(db.copies("t", "u"), "}, "+plainTable, ", changes: inserts}, "+plainStream, 1) + "  shown: {from: u, stdout: shown}\n"
 	run := func(text string, flags ...string) *rig.Process {
 		return db.runAlone(rig.WriteFile(t, "pipeline.yaml", text), append(flags, "--data", data)...)
 	}

@@ -228,7 +228,7 @@ func readsSQLASCII(t *testing.T, db *database) {
 	db.name += "_ascii"
 	db.must(`create table t (id text primary key); insert into t values ('é'), (E'caf\xe9')`)
 	p := db.tap("", "schema: {id: string}")
-	const bad = `error {"id":"caf\ufffd"}: column id: "caf\xe9" is not UTF-8`
+	const bad = `error {"id":"caf` + "\ufffd" + `"}: column id: "caf\xe9" is not UTF-8`
 	p.expect("snapshot é", bad)
 	db.must(`delete from t; insert into t values ('ü'), (E'caf\xe9')`)
 	p.expect("insert ü", bad)
