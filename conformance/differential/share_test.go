@@ -42,9 +42,11 @@ func (s *side) prepareQueue(ctx context.Context, seed uint64) {
 	rr.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 		{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "share.record.lock.duration.ms", Value: new("60000")},
 	}
+	isolation := "read_uncommitted" // Kafka's default, but not ours
 	if s.readsCommitted {
-		rr.Configs = append(rr.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "share.isolation.level", Value: new("read_committed")})
+		isolation = "read_committed"
 	}
+	rr.Configs = append(rr.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "share.isolation.level", Value: &isolation})
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{rr}}
 	s.must(code(mustAsk[*kmsg.IncrementalAlterConfigsResponse](ctx, s, newest, req).Resources[0].ErrorCode))
 	s.must(s.create(ctx, newest, s.names.jobs(), queuePartitions, 1, false)) // a broker that knows the topic has the configs too

@@ -62,7 +62,7 @@ var survivorOutputs = []string{"minutes", "visits", "pairs", "placed", "recent",
 func startSurvivor(t *testing.T, k *kafka.Cluster, ts *topics, name string, batchRows int) *pipeline {
 	t.Helper()
 	for _, output := range survivorOutputs {
-		ts.create(name+"-"+output, 2)
+		ts.create(name+"-"+output, 2, "retention.ms", "-1")
 	}
 	text := strings.NewReplacer("NAME", name, "ROWS", fmt.Sprint(batchRows)).Replace(survivor)
 	return startPipeline(t, text, "--brokers", k.Brokers(), "--epoch", "50ms")

@@ -36,7 +36,7 @@ func rewound(t *testing.T, k *kafka.Cluster) {
 	// The command looks for gaps in a compacted topic. No key repeats, so there are none.
 	ts.create("rewinding-in", 1, "cleanup.policy", "compact")
 	ts.create("rewinding-minutes", 1)
-	ts.create("rewinding-totals", 1)
+	ts.create("rewinding-totals", 1, "retention.ms", "-1")
 	start := time.Now().Add(-10 * time.Minute).Truncate(time.Minute)
 	write := func(seconds ...int) {
 		for _, s := range seconds {
@@ -95,7 +95,7 @@ func rewoundWithReaders(t *testing.T, k *kafka.Cluster) {
 	ts.create("pricing-in", 1)
 	ts.create("pricing-clean", 4)
 	ts.create("pricing-priced", 3)
-	ts.create("pricing-total", 1)
+	ts.create("pricing-total", 1, "retention.ms", "-1")
 	start := func(step int, factor string) (workers []*pipeline) {
 		for range 2 {
 			text := strings.NewReplacer("ROWS", rows, "FACTOR", factor).Replace(pricingSteps[step])

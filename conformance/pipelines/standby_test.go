@@ -26,7 +26,7 @@ sinks:
 `
 	ts := topicsOf(t, k)
 	ts.create("standby-in", 1)
-	ts.create("standby-out", 1)
+	ts.create("standby-out", 1, "retention.ms", "-1")
 	var want []string
 	count := func(after string) {
 		t.Helper()

@@ -13,7 +13,7 @@ import (
 func statuses(t *testing.T, k *kafka.Cluster) {
 	ts := topicsOf(t, k)
 	ts.create("status-in", 1)
-	ts.create("status-out", 1)
+	ts.create("status-out", 1, "retention.ms", "-1")
 	ask := func(args ...string) string {
 		return must(t, append(append([]string{"pipeline"}, args...), "--brokers", k.Brokers())...)
 	}
