@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/millrace/millrace/conformance/install"
@@ -77,13 +76,9 @@ func startCatalog(t *testing.T, store *rig.Store) string {
 	return "http://127.0.0.1:" + port
 }
 
-var installingPeers sync.Mutex
-
 // startPeers starts peers.py. Its packages lie over those of the other tests: it shares their pyarrow, but needs the
 // DuckDB for which the extensions were built.
 func startPeers(t *testing.T, store *rig.Store, catalog string) *rig.Script {
-	installingPeers.Lock()
-	defer installingPeers.Unlock()
 	python := install.Python(t)
 	dir := install.Once(t, "iceberg-python", []string{"requirements.txt"},
 		[]string{python, "-m", "pip", "install", "--quiet", "--no-compile", "--no-deps", "--upgrade", "--target", "packages", "-r", "requirements.txt"})

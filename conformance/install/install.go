@@ -1,3 +1,5 @@
+//go:build unix
+
 // Package install brings other people's programs to the tests: fetched once, by their package names, and
 // kept in the user's cache. A test whose program cannot be had is skipped by name; with CI=true it fails.
 package install
@@ -47,11 +49,12 @@ func Once(t testing.TB, client string, files []string, steps ...[]string) string
 		fmt.Fprintf(sum, "%s %d\n%s", filepath.Base(f), len(b), b)
 	}
 	dir := filepath.Join(cache, "millrace-conformance", fmt.Sprintf("%s-%x", client, sum.Sum(nil)[:6]))
-	if _, err := os.Stat(filepath.Join(dir, "complete")); err == nil {
-		return dir
-	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		Missing(t, "%s: %v", client, err)
+	}
+	defer lock(t, dir)()
+	if _, err := os.Stat(filepath.Join(dir, "complete")); err == nil {
+		return dir
 	}
 	for name, b := range contents {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o644); err != nil {

@@ -40,7 +40,6 @@ func Shared(t testing.TB, name string, create func(dir string)) string {
 // Python returns an interpreter that has the packages of requirements.txt in this folder.
 func Python(t testing.TB) string {
 	t.Helper()
-	defer lock(t, filepath.Join(os.TempDir(), "millrace-python"))()
 	dir := Venv(t, "python", inCheckout(t, "conformance/install/requirements.txt"))
 	return filepath.Join(dir, "venv", "bin", "python")
 }
