@@ -26,6 +26,10 @@ func (f *jsonField) read(v []byte, p int) int {
 			f.col.AppendInt64(n)
 			return end
 		}
+		if n, places, end := shortNumber(v, p); end > 0 && places == 0 {
+			f.col.AppendInt64(n)
+			return end
+		}
 	case columnar.String:
 		if v[p] != '"' {
 			break
@@ -43,12 +47,12 @@ func (f *jsonField) read(v []byte, p int) int {
 			return end
 		}
 	case columnar.Decimal:
-		if n, places, end := shortNumber(v, p); end > 0 && places <= int(f.typ.Scale) && n < columnar.PowersOfTen[columnar.DecimalDigits-int(f.typ.Scale)+places] {
+		if n, places, end := shortNumber(v, p); end > 0 && places <= int(f.typ.Scale) && max(n, -n) < columnar.PowersOfTen[columnar.DecimalDigits-int(f.typ.Scale)+places] {
 			f.col.AppendInt64(n * columnar.PowersOfTen[int(f.typ.Scale)-places])
 			return end
 		}
 	case columnar.Float64:
-		if n, places, end := shortNumber(v, p); end > 0 && n <= 1<<53 {
+		if n, places, end := shortNumber(v, p); end > 0 {
 			f.col.AppendFloat64(columnar.DecimalToFloat(n, uint8(places)))
 			return end
 		}
@@ -64,8 +68,12 @@ func (f *jsonField) read(v []byte, p int) int {
 // endsNumber reports whether digits that end at p, 0 for none, have neither fraction nor exponent.
 func endsNumber(v []byte, p int) bool { return p > 0 && p < len(v) && v[p] != '.' && v[p]|0x20 != 'e' }
 
-// shortNumber reads up to 18 digits, of which places follow a point. end is 0 for other numbers.
+// shortNumber reads up to 18 digits, of which places follow a point. end is 0 for other numbers, and for a negative zero.
 func shortNumber(v []byte, p int) (n int64, places, end int) {
+	negative := v[p] == '-'
+	if negative {
+		p++
+	}
 	n, end = jsonscan.ShortDigits(v, p)
 	if end > 0 && end+1 < len(v) && v[end] == '.' && v[end+1]-'0' <= 9 {
 		for end++; end < len(v) && v[end]-'0' <= 9; end++ {
@@ -75,8 +83,11 @@ func shortNumber(v []byte, p int) (n int64, places, end int) {
 			return 0, 0, 0
 		}
 	}
-	if !endsNumber(v, end) {
+	if !endsNumber(v, end) || negative && n == 0 {
 		return 0, 0, 0
+	}
+	if negative {
+		n = -n
 	}
 	return n, places, end
 }

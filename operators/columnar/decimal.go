@@ -2,6 +2,8 @@ package columnar
 
 import (
 	"fmt"
+	"math"
+	"math/bits"
 	"strconv"
 	"unsafe"
 
@@ -44,9 +46,13 @@ func DecimalToFloat(units int64, scale uint8) float64 {
 	if -1<<53 <= units && units <= 1<<53 {
 		return float64(units) / float64(PowersOfTen[scale]) // both are exact, so it is rounded once
 	}
-	var buf [24]byte
-	f, _ := strconv.ParseFloat(string(AppendDecimal(buf[:0], units, scale)), 64)
-	return f
+	magnitude := min(uint64(units), -uint64(units))
+	// With the top bits of both set, the quotient has 63 or 64 bits. A remainder sets the lowest, so that a value just
+	// above a tie is not rounded as one.
+	divisor := uint64(PowersOfTen[scale])
+	up, down := bits.LeadingZeros64(magnitude), bits.LeadingZeros64(divisor)
+	quotient, remainder := bits.Div64(magnitude<<up>>1, magnitude<<up<<63, divisor<<down)
+	return math.Copysign(math.Ldexp(float64(quotient|min(remainder, 1)), down-up-63), float64(units))
 }
 
 // decimalTypes holds the Arrow type for each scale. Decimal64 is new in Arrow, so files for

@@ -1,6 +1,27 @@
 package columnar
 
-import "testing"
+import (
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+)
+
+func TestDecimalToFloatRoundsOnce(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	values := []int64{1<<53 + 1, 1<<54 + 2, 1<<54 + 6, 10<<53 + 10, 10<<53 + 11, MaxDecimal, math.MaxInt64, math.MinInt64}
+	for range 20_000 {
+		values = append(values, int64(rng.Uint64())>>rng.IntN(12))
+	}
+	for _, units := range values {
+		for scale := range uint8(DecimalDigits + 1) {
+			text := string(AppendDecimal(nil, units, scale))
+			if want, err := strconv.ParseFloat(text, 64); err != nil || DecimalToFloat(units, scale) != want {
+				t.Fatalf("%s is %v, want %v (%v)", text, DecimalToFloat(units, scale), want, err)
+			}
+		}
+	}
+}
 
 func TestAppendDecimal(t *testing.T) {
 	for _, test := range []struct {
