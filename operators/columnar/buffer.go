@@ -151,6 +151,32 @@ func (b *Buffer) AppendNull() {
 	b.null()
 }
 
+// appendNulls is AppendNull n times.
+func (b *Buffer) appendNulls(n int) {
+	if n == 0 {
+		return
+	}
+	b.AppendNull()
+	n--
+	bitmapBytes := (b.n + n + 7) / 8
+	switch b.Type.Kind {
+	case Int64, Timestamp, Date, Decimal:
+		b.I64 = append(b.I64, make([]int64, n)...)
+	case Float64:
+		b.F64 = append(b.F64, make([]float64, n)...)
+	case Bool:
+		b.Bits = append(b.Bits, make([]byte, bitmapBytes-len(b.Bits))...)
+	default:
+		end := b.Off[len(b.Off)-1]
+		for range n {
+			b.Off = append(b.Off, end)
+		}
+	}
+	b.valid = append(b.valid, make([]byte, bitmapBytes-len(b.valid))...)
+	b.nulls += n
+	b.n += n
+}
+
 // AppendZero appends the type's zero value: 0, false, "", an empty list or JSON null.
 func (b *Buffer) AppendZero() {
 	switch b.Type.Kind {
@@ -234,6 +260,10 @@ func (b *Buffer) AppendFrom(src arrow.Array, row int) {
 // Gather appends the rows sel of an array of the same type, in order. A nil sel
 // means all rows.
 func (b *Buffer) Gather(src arrow.Array, sel []int32) {
+	if sel != nil && src.NullN() == src.Len() { // such as a column that nothing reads
+		b.appendNulls(len(sel))
+		return
+	}
 	if lists, ok := src.(*array.List); ok && sel != nil {
 		b.gatherLists(lists, sel)
 		return

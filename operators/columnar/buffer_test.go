@@ -126,3 +126,31 @@ func TestParseType(t *testing.T) {
 		}
 	}
 }
+
+func TestGatherOfOnlyNulls(t *testing.T) {
+	for _, name := range []string{"bool", "int64", "float64", "string", "[string]"} {
+		schema, err := ParseSchema("v: " + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		typ := schema.Columns[0].Type
+		for before := range 10 {
+			for n := range 20 {
+				got, want := NewBuffer(typ, 0), NewBuffer(typ, 0)
+				for range before {
+					got.AppendZero()
+					want.AppendZero()
+				}
+				got.Gather(NullArray(typ, 1), make([]int32, n))
+				for range n {
+					want.AppendNull()
+				}
+				got.AppendZero()
+				want.AppendZero()
+				if a, b := got.Array(), want.Array(); a.String() != b.String() || a.NullN() != n {
+					t.Fatalf("%s: %v with %d nulls, want %v", name, a, a.NullN(), b)
+				}
+			}
+		}
+	}
+}

@@ -162,7 +162,8 @@ type unnest struct {
 	*unnesting
 	eval *verb.Evaluator // of the list
 
-	rows     []int32 // by element: its input row
+	filled   []arrow.Array // the batch's kept columns, except those with only nulls
+	rows     []int32       // by element: its input row
 	elements []int32
 	repeater columnar.Repeater
 	values   []*columnar.Buffer // of the elements
@@ -178,6 +179,12 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	}
 	lists, size := computed[0].(*array.List), 0
 	u.rows, u.elements = u.rows[:0], u.elements[:0]
+	u.filled = u.filled[:0]
+	for i, c := range b.Cols {
+		if u.kept[i] && c != nil && c.NullN() < c.Len() {
+			u.filled = append(u.filled, c)
+		}
+	}
 	for _, row := range sel {
 		from, to := lists.ValueOffsets(int(row))
 		if lists.IsNull(int(row)) || from == to {
@@ -186,7 +193,7 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 			}
 			from, to = noElement, noElement+1
 		}
-		for each := u.repeatedBytes(b, row); from < to; from++ {
+		for each := u.repeatedBytes(row); from < to; from++ {
 			u.rows, u.elements = append(u.rows, row), append(u.elements, int32(from))
 			if size += each; len(u.rows) < verb.ResultBatch && size < verb.ResultBytes {
 				continue
@@ -203,11 +210,10 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 }
 
 // repeatedBytes returns the size of the values that each element of a row gets a copy of.
-func (u *unnest) repeatedBytes(b *columnar.Batch, row int32) (size int) {
-	for i, c := range b.Cols {
-		if u.kept[i] && c != nil {
-			size += columnar.ValueBytes(c, int(row))
-		}
+func (u *unnest) repeatedBytes(row int32) int {
+	size := 8 * (len(u.kept) - len(u.filled))
+	for _, c := range u.filled {
+		size += columnar.ValueBytes(c, int(row))
 	}
 	return size
 }
