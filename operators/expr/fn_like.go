@@ -39,6 +39,7 @@ func like(s, pattern, escape string) (uint8, error) {
 		return 0, errLikeEscape
 	}
 	var retryText, retryPattern string
+	var literal string // the start of retryPattern, which only stands for itself; a retry begins where the text has it
 	for s != "" || pattern != "" {
 		want, rest := cutRune(pattern)
 		escaped := want == escape && want != ""
@@ -51,6 +52,12 @@ func like(s, pattern, escape string) (uint8, error) {
 		case want == "%" && !escaped && rest == "":
 			return triTrue, nil
 		case want == "%" && !escaped:
+			literal = rest[:literalEnd(rest, escape)]
+			at := strings.Index(s, literal)
+			if at < 0 {
+				return triFalse, nil
+			}
+			s = s[at:]
 			retryText, retryPattern = s, rest
 		case want == "_" && !escaped && s != "":
 			_, s = cutRune(s)
@@ -60,11 +67,26 @@ func like(s, pattern, escape string) (uint8, error) {
 			return triFalse, nil
 		default:
 			_, retryText = cutRune(retryText)
+			at := strings.Index(retryText, literal)
+			if at < 0 {
+				return triFalse, nil
+			}
+			retryText = retryText[at:]
 			s, rest = retryText, retryPattern
 		}
 		pattern = rest
 	}
 	return triTrue, nil
+}
+
+// literalEnd returns the position of a pattern's first wildcard or escape, or else its length.
+func literalEnd(pattern, escape string) int {
+	for i := range len(pattern) {
+		if c := pattern[i]; c == '%' || c == '_' || escape != "" && c == escape[0] {
+			return i
+		}
+	}
+	return len(pattern)
 }
 
 func cutRune(s string) (first, rest string) {
