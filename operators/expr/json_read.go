@@ -12,9 +12,16 @@ const maxJSONDepth = 10_000
 // decodeJSON returns a JSON value as a tagged value. Integers stay integers. Arrays, objects and
 // floats keep their text in s, so that what an expression only passes on stays as it was written.
 func (m *rowMemory) decodeJSON(j string) (value, error) {
+	if j == m.decodedText && j != "" {
+		return m.decoded, nil
+	}
 	m.openValues, m.openNames = m.openValues[:0], m.openNames[:0]
 	sc := jsonCursor{text: j}
-	return sc.decode(m, 0)
+	v, err := sc.decode(m, 0)
+	if err == nil {
+		m.decodedText, m.decoded = j, v
+	}
+	return v, err
 }
 
 func (s *jsonCursor) decode(m *rowMemory, depth int) (v value, err error) {

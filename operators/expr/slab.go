@@ -31,6 +31,10 @@ type rowMemory struct {
 	names      slab[string]
 	composites slab[composite]
 
+	// The row's latest document, since an expression often mentions one several times.
+	decodedText string
+	decoded     value
+
 	// Scratch.
 	order      []int          // of objectValue and uniq
 	buckets    map[bucket]int // of uniq: 1 + the first element in each
@@ -46,6 +50,7 @@ func (e *Eval) beginRow() {
 	e.steps = 0
 	e.built = 0
 	e.worked = 0
+	e.decodedText = ""
 	resetSlab(&e.values)
 	resetSlab(&e.names)
 	resetSlab(&e.composites)
