@@ -79,3 +79,6 @@ func (s *session) allow(d difference) {
 	}
 	s.outputs[d.command] = want
 }
+
+// longestRow is the line with which a saved query takes the same long rows as the query. Releases up to v0.3.0 lack it.
+var longestRow = regexp.MustCompile(`(?m)^ +max_line: 16MiB *\n`)

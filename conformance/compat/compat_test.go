@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"go/build"
 	"maps"
 	"os"
 	"os/exec"
@@ -103,11 +104,14 @@ func cached(t *testing.T, commit, pkg string) string {
 
 // buildWithToday builds the Go files of a folder against today's library.
 func buildWithToday(t *testing.T, dir string) string {
-	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	pkg, err := build.ImportDir(dir, 0)
 	check(t, err)
-	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
 	path := filepath.Join(t.TempDir(), "program")
-	runTool(t, root, "go", append([]string{"build", "-o", path}, files...)...)
+	args := []string{"build", "-o", path}
+	for _, name := range pkg.GoFiles {
+		args = append(args, filepath.Join(dir, name))
+	}
+	runTool(t, root, "go", args...)
 	return path
 }
 

@@ -103,6 +103,7 @@ func (s *session) runQueries() {
 		}
 		if strings.Contains(command, "--as-pipeline") {
 			out = yamlComment.ReplaceAllString(out, "")
+			out = longestRow.ReplaceAllString(out, "")
 		}
 		if savesWindows(command) {
 			out = nameChecksum.ReplaceAllString(out, "")
