@@ -61,6 +61,7 @@ type OutboxPlan struct {
 	Verify func(ctx context.Context, env Env, d Delivered) (Finding, error)
 	// EarlierResults, if set, is called before a pipeline's first epoch. It describes the target if that has the rows of an
 	// earlier run, which would then count twice, and says how to clear it. Otherwise it returns "" for both.
+	// After an error, the pipeline starts with a warning.
 	EarlierResults func(ctx context.Context, env Env) (target, remedy string, err error)
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)

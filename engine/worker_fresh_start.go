@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
+
+// remoteSearchTimeout bounds the search for earlier results in each remote system.
+const remoteSearchTimeout = 10 * time.Second
 
 // checkFreshStart refuses a pipeline without any epoch whose sinks would add their rows to those of an earlier run.
 // It follows upgrade.Check, which has loaded the last epoch.
@@ -78,7 +82,13 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (targ
 		return sink.EarlierResults()
 	}
 	if outbox := n.Sink.Outbox; outbox != nil && outbox.EarlierResults != nil {
-		return outbox.EarlierResults(ctx, s.Connector(n))
+		ctx, cancel := context.WithTimeout(ctx, remoteSearchTimeout)
+		defer cancel()
+		target, remedy, err := outbox.EarlierResults(ctx, s.Connector(n))
+		if err != nil { // a sink may lack the right to read, and its rows can wait for a system that is down
+			s.Logger.Warn(s.Plan.Graph.Hide(fmt.Sprintf("sink %s: cannot tell whether its target has the results of an earlier run, which would count twice: %v", n.Name, err)))
+		}
+		return target, remedy, nil
 	}
 	// Without transactions, records can also be those of a first epoch that failed.
 	if n.Sink.Log == nil || s.Plan.TemporaryLog || w.options.AtLeastOnce {

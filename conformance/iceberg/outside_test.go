@@ -32,6 +32,8 @@ func noticesAnotherTable(l lake) {
 
 	l.py("dropped.totals", "table.append(rows('select 9 as k, 9 as seen, 9 as total'))")
 	j.data = l.TempDir()
+	j.fails("run", "table dropped.events has the results of an earlier run", "drop the table")
+	l.py("dropped.events", drop)
 	j.succeeds("run", "has rows from before this fresh start", "--to earliest")
 	j.succeeds("pipeline rewind --to earliest --yes")
 	j.succeeds("run")

@@ -62,6 +62,10 @@ func pgReferencedSwaps(t *testing.T, db postgres) {
 	expect(t, db, "SELECT count(*) FROM child", "4")
 }
 
+func pgEarlierResults(t *testing.T, db postgres) {
+	findsEarlierResults(t, db.sink(emails, "", "", "create: true"), func() { db.Must("TRUNCATE t") })
+}
+
 func pgOldRows(t *testing.T, db postgres) {
 	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") })
 }
@@ -89,6 +93,25 @@ func warnsOfOldRows(t *testing.T, plan func() subject) {
 			t.Errorf("want %d warnings, got %q", want, &log)
 		}
 	}
+}
+
+// A fresh start appended all rows to the table a second time. empty deletes the table's rows.
+func findsEarlierResults(t *testing.T, s subject, empty func()) {
+	expect := func(pipeline string, found bool) {
+		t.Helper()
+		target, _, err := s.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: pipeline})
+		if err != nil || (target != "") != found {
+			t.Errorf("pipeline %s finds %q: %v", pipeline, target, err)
+		}
+	}
+	expect("test", false)
+	if _, err := sinktest.Deliver(t, s.open(), sinktest.Delivery(s.rows(changes("1a")...))); err != nil {
+		t.Fatal(err)
+	}
+	expect("test", true)
+	expect("other", false)
+	empty()
+	expect("test", false)
 }
 
 // A frozen server kept a delivery waiting without end, so no outage was shown.

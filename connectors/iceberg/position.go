@@ -81,6 +81,21 @@ func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.De
 	return f, err
 }
 
+// earlierResults implements connectors.OutboxPlan.EarlierResults.
+func (t *target) earlierResults(ctx context.Context, env connectors.Env) (target, remedy string, _ error) {
+	err := t.visit(ctx, env, func(_ *session, loaded *catalog.Table) error {
+		isOwn := func(property string) bool {
+			at, ok := positionIn(loaded, property)
+			return ok && at.Pipeline == env.Pipeline
+		}
+		if loaded != nil && slices.ContainsFunc(positionProperties(loaded), isOwn) {
+			target, remedy = "table "+t.name.String(), "drop the table, or write to another one"
+		}
+		return nil
+	})
+	return target, remedy, err
+}
+
 // compare returns the position of a table, which may be nil, and the verdict on it.
 func (t *target) compare(loaded *catalog.Table, d connectors.Delivered) (at position, v connectors.Verdict) {
 	const causes = "was dropped or renamed, or the catalog is another"

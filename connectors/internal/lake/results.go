@@ -5,16 +5,12 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 )
 
-// The search for earlier results delays a pipeline's first start, so it looks at few objects, and not for long.
-const (
-	maxSearched   = 10_000
-	searchTimeout = 10 * time.Second
-)
+// maxSearched bounds the search for earlier results, which delays a pipeline's first start.
+const maxSearched = 10_000
 
 // deliveryName matches the start of a file's name that is a connectors.Delivery.ID.
 var deliveryName = regexp.MustCompile(`^[0-9a-f]{32}-\d+-\d{12}`)
@@ -27,8 +23,6 @@ func (p *sinkPlan) earlierResults(ctx context.Context, env connectors.Env, place
 		return "", "", err
 	}
 	defer t.Close()
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
 	found, searched := false, 0
 	err = t.Keys(ctx, func(key string) bool {
 		found = deliveryName.MatchString(path.Base(key)) && strings.HasSuffix(key, p.extension) && strings.Count(key, "/") == len(p.partitions)
@@ -38,8 +32,5 @@ func (p *sinkPlan) earlierResults(ctx context.Context, env connectors.Env, place
 	if found {
 		return "folder " + place, "remove its files, or write to another folder", nil
 	}
-	if err != nil { // keys that may only write are enough for a sink, and rows can wait for a store that is down
-		env.Logger.Warn("cannot tell whether "+place+" has the results of an earlier run, which would count twice", "error", err)
-	}
-	return "", "", nil
+	return "", "", err
 }

@@ -66,6 +66,9 @@ func (c *Config) Plan(in connectors.SinkInput, db Database, key string) *connect
 	outbox.Extendable = c.Rows.ComparableKey() != nil
 	outbox.Layout = "key (" + key + ")"
 	outbox.Verify = t.verify
+	if !c.Upserts() {
+		outbox.EarlierResults = t.earlierResults
+	}
 	if schema := c.Rows.KeySchema(in); schema != nil {
 		outbox.Keys = func(ctx context.Context, env connectors.Env, emit func(*columnar.Batch) error) error {
 			return db.ListKeys(ctx, env, schema, emit)

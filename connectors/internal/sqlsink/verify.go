@@ -26,6 +26,28 @@ func (t target) verify(ctx context.Context, env connectors.Env, d connectors.Del
 	return f, err
 }
 
+// earlierResults implements connectors.OutboxPlan.EarlierResults. The pipeline's marker shows that it has written to the
+// table, which may have been emptied since.
+func (t target) earlierResults(ctx context.Context, env connectors.Env) (target, remedy string, _ error) {
+	err := t.borrow(ctx, env, func(conn Conn) error {
+		m, err := t.db.Survey(ctx, env, conn, connectors.Delivered{Inherits: true})
+		if err != nil || !m.Marked || m.Absent || m.Replaced {
+			return err
+		}
+		session, err := t.db.Open(ctx, env, conn)
+		if err != nil {
+			return err
+		}
+		session.Use(conn)
+		hasRows, err := session.HasOldRows(ctx, connectors.Delivery{})
+		if hasRows {
+			target, remedy = "table "+t.table, "delete its rows, or write to another table"
+		}
+		return err
+	})
+	return target, remedy, err
+}
+
 // inTime applies the option timeout to a call.
 func (t target) inTime(ctx context.Context, call func(context.Context) error) error {
 	attempt, cancel := context.WithTimeout(ctx, t.timeout)
