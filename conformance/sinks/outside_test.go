@@ -135,6 +135,9 @@ func sqlOutside[S sqlServer](t *testing.T, db S) {
 	g.command("run --rebuild-state totals", true)
 	expect(t, db, both, "5|110", "6|110")
 
+	g.data = t.TempDir()
+	g.command("run", false)
+	db.Must("DELETE FROM e")
 	g.startAfresh()
 	expect(t, db, "SELECT id, n FROM t", "1|7")
 }
