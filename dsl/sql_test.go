@@ -139,8 +139,9 @@ func TestLocalTimesOfARelease(t *testing.T) {
 // State whose keys a release has computed with other code keeps that code.
 func TestRoundedProductsAndLocalTextOfARelease(t *testing.T) {
 	for key, rules := range map[string]dsl.Legacy{
-		"round(total::numeric(18, 8) * id::numeric(18, 8), 2)": {FloatProducts: true},
-		"to_char(at AT TIME ZONE 'UTC', 'HH24')":               {ZonedLocalText: true},
+		"round(total::numeric(18, 8) * id::numeric(18, 8), 2)":              {FloatProducts: true},
+		"round(coalesce(total::numeric(18, 8) * id::numeric(18, 8), 0), 2)": {FloatProducts: true},
+		"to_char(at AT TIME ZONE 'UTC', 'HH24')":                            {ZonedLocalText: true},
 	} {
 		g := mustParse(t, shopQuery("SELECT "+key+" AS k, count(*) AS n FROM orders GROUP BY 1")+"\nzone: Europe/Berlin\n")
 		if former := g.WithLegacy(rules); former == nil || storedPlan(former) == storedPlan(g) {

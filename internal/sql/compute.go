@@ -5,8 +5,9 @@ import "github.com/millrace/millrace/internal/sql/syntax"
 // A compute adds columns to its input.
 type compute struct {
 	header
-	input node
-	added definitions
+	input  node
+	added  definitions
+	wanted columns
 }
 
 func (b *binder) compute(input node, list definitions) node {
@@ -24,8 +25,8 @@ func (c *compute) push(terms []*expr) node {
 }
 
 func (c *compute) require(wanted columns) {
-	c.added = c.added.only(wanted)
-	c.input.require(wanted.and(reads(c.added.values()...)))
+	c.added, c.wanted = c.added.only(wanted), wanted
+	c.input.require(wanted.and(c.added.needs(wanted)))
 }
 
 func (c *compute) emit(e *emitter) *rows {
@@ -38,6 +39,9 @@ func (c *compute) emit(e *emitter) *rows {
 		r.columns[d.id] = result
 		if flag := r.lacks(d.value); flag != nil {
 			r.columns[flagOf(d.id)] = added.hold(e.value(r, flag))
+		}
+		for _, piece := range e.piecesOf(r, d, c.wanted) {
+			r.columns[piece.id] = added.hold(e.value(r, piece.value))
 		}
 		if r.time != "" && r.nameOf(d.value) == r.time { // the member of an object
 			r.time = r.columns[d.id].name

@@ -29,6 +29,7 @@
 //     unnest.go, shared.go.
 //   - Joins and their order: join*.go, product.go.
 //   - Aggregates, also those that were added after input was deleted: group.go, lacking.go.
+//   - The digits of wide products, for a later rounding: pieces.go.
 //   - Windows of event time: window*.go, interval.go.
 //   - Window functions: over.go, top.go, trailing.go.
 //   - Emitting parts: emitter.go, rows.go, result.go.

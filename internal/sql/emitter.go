@@ -37,6 +37,7 @@ func (e *emitter) env(r *rows) guardedEnv {
 	env := e.constants
 	env.Schema = r.Schema
 	env.Column = func(id int) (string, translate.Type) { return r.columns[id].name, r.columns[id].typ }
+	env.Pieces = r.pieceNames
 	return guardedEnv{env, r}
 }
 

@@ -29,7 +29,7 @@ func (f *filter) push(terms []*expr) node { return f.input.push(slices.Concat(f.
 
 func (f *filter) require(wanted columns) {
 	f.wanted = wanted
-	f.input.require(wanted.and(reads(f.terms...)))
+	f.input.require(wanted.and(needs(f.terms...)))
 }
 
 func (f *filter) emit(e *emitter) *rows {

@@ -16,6 +16,7 @@ type group struct {
 	role        string
 	keys, calls definitions
 	mayBeEmpty  bool // without keys and input, it need not have a row
+	wanted      columns
 }
 
 func (b *binder) group(input node, at syntax.Span, role string, keys, calls definitions) *group {
@@ -35,13 +36,14 @@ func (g *group) push(terms []*expr) node {
 }
 
 func (g *group) require(wanted columns) {
-	g.calls = g.calls.only(wanted)
-	g.input.require(reads(slices.Concat(g.keys, g.calls).values()...))
+	g.calls, g.wanted = g.calls.only(wanted), wanted
+	g.input.require(needs(g.keys.values()...).and(g.calls.needs(wanted)))
 }
 
 func (g *group) emit(e *emitter) *rows {
 	_, computed := divide(g.keys.values(), func(x *expr) bool { return x.Kind == syntax.Column })
 	r := e.rowsFor(g.input, append(computed, g.calls.values()...))
+	g.calls = e.withPieces(r, g.calls, g.wanted)
 	if r.window.decidedBy(each(g.keys.values(), r.nameOf)) {
 		return g.emitWindowed(e, r)
 	}

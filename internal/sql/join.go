@@ -71,7 +71,7 @@ func (j *join) push(terms []*expr) node {
 
 func (j *join) require(wanted columns) {
 	j.wanted = wanted
-	all := wanted.and(reads(j.terms...))
+	all := wanted.and(needs(j.terms...))
 	if j.asOf != nil {
 		all = all.and(reads(j.asOf))
 	}

@@ -38,7 +38,7 @@ func Lower(s *syntax.Statement, host Host, o Options) (result *Result, err error
 	for _, s := range slices.Backward(b.shared) {
 		s.input = s.input.push(s.terms)
 	}
-	r.plan.require(reads(r.expressions()...))
+	r.plan.require(needs(r.expressions()...))
 	for _, s := range slices.Backward(b.shared) {
 		s.input.require(s.wanted)
 	}

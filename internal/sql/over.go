@@ -45,7 +45,7 @@ func (o *over) push(terms []*expr) node {
 
 func (o *over) require(wanted columns) {
 	o.calls = o.calls.only(wanted)
-	o.wanted = wanted.and(reads(o.calls.values()...))
+	o.wanted = wanted.and(o.calls.needs(wanted))
 	o.input.require(o.wanted)
 }
 
@@ -54,6 +54,7 @@ func (o *over) emit(e *emitter) *rows {
 	if o.calls == nil {
 		return r
 	}
+	o.calls = e.withPieces(r, o.calls, o.wanted)
 	if t := o.asTop(e); t != nil {
 		return t.emit(e, r)
 	}

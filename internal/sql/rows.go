@@ -52,11 +52,11 @@ func (r *rows) names() []string {
 	return names
 }
 
-// namesOf returns the names of those columns of a set that r has, and of their flags, in no order.
+// namesOf returns the names of those columns of a set that r has, and of their flags and pieces, in no order.
 func (r *rows) namesOf(ids columns) []string {
 	var names []string
 	for id, c := range r.columns {
-		if ids[id] || ids[flagOf(id)] {
+		if ids[id] || ids[ownerOf(id)] {
 			names = append(names, c.name)
 		}
 	}

@@ -59,6 +59,9 @@ func (r *reader) require(wanted columns) {
 		if wanted[own] {
 			r.source.wanted[id] = true
 		}
+		if wanted[pieceOf(own, 0)] {
+			r.source.wanted[pieceOf(id, 0)] = true
+		}
 	}
 }
 
@@ -75,6 +78,9 @@ func (r *reader) emit(e *emitter) *rows {
 		}
 		if c, ok := s.rows.columns[flagOf(id)]; ok {
 			out.columns[flagOf(own)] = c
+		}
+		for i := range s.rows.pieceNames(id) {
+			out.columns[pieceOf(own, i)] = s.rows.columns[pieceOf(id, i)]
 		}
 	}
 	return &out

@@ -87,13 +87,11 @@ func (u *union) push(terms []*expr) node {
 func (u *union) require(wanted columns) {
 	u.wanted = wanted
 	for _, b := range u.branches {
-		var values []*expr
+		var values definitions
 		for i, id := range u.ids {
-			if wanted[id] {
-				values = append(values, b.values[i])
-			}
+			values = append(values, definition{id, b.values[i]})
 		}
-		b.plan.require(reads(values...))
+		b.plan.require(values.only(wanted).needs(wanted))
 	}
 }
 
@@ -111,6 +109,12 @@ func (u *union) emit(e *emitter) *rows {
 		if flags := flagsOf(inputs, written); flags != nil {
 			flag, texts := e.common(inputs, flags)
 			out.columns[flagOf(id)], values[flag.name] = flag, texts
+		}
+		if u.wanted[pieceOf(id, 0)] {
+			for index, pieces := range e.unitedPieces(inputs, written) {
+				piece, texts := e.common(inputs, pieces)
+				out.columns[pieceOf(id, index)], values[piece.name] = piece, texts
+			}
 		}
 		if slices.EqualFunc(inputs, written, func(r *rows, x *expr) bool { return r.time != "" && r.nameOf(x) == r.time }) {
 			out.time = c.name

@@ -67,7 +67,7 @@ func (u *unnest) push(terms []*expr) node {
 
 func (u *unnest) require(wanted columns) {
 	u.indexRead = wanted[u.index]
-	u.input.require(wanted.and(reads(u.element.value)))
+	u.input.require(wanted.and(needs(u.element.value)))
 }
 
 func (u *unnest) emit(e *emitter) *rows {

@@ -50,7 +50,7 @@ func (v *values) push(terms []*expr) node {
 }
 
 func (v *values) require(wanted columns) {
-	v.input.require(reads(slices.Concat(v.cells...)...))
+	v.input.require(needs(slices.Concat(v.cells...)...))
 	if !wanted[v.position] {
 		return
 	}

@@ -17,7 +17,7 @@
 //   - The entry points, and the generated code: translate.go, term.go, text.go.
 //   - Types of columns and results: type.go, input.go, postgres.go.
 //   - Constants and conversions: constant.go, convert.go, cast.go.
-//   - Logic, comparison and arithmetic: operator.go, compare.go, number.go, exact.go.
+//   - Logic, comparison and arithmetic: operator.go, compare.go, number.go, exact.go, pieces.go.
 //   - Calls, the table of functions, and hints for functions that it lacks: call.go, functions.go, missing.go.
 //   - Aggregate functions: aggregate.go, statistics.go.
 //   - Strings, LIKE and regular expressions: string.go, pattern.go.

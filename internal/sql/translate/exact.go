@@ -11,7 +11,9 @@ import (
 // Expressions compute such code exactly, but only directly under a function that rounds.
 type exactForm struct {
 	Text
-	wide bool // it has a product that is a float64 only because of its decimal places
+	wide       bool   // it has a product that is a float64 only because of its decimal places
+	operations int    // at least those that expressions count against their limit
+	pieces     []term // if it has been joined from pieces; see pieces.go
 }
 
 // operation matches at least those operations of some code that expressions count against their limit.
@@ -56,20 +58,28 @@ func (t *translator) withExactForm(out term, op string, a, b term) term {
 		b = t.divisor(b)
 	}
 	wide := a.roundsExactly() || b.roundsExactly() || op == "*" && a.Kind == columnar.Decimal && b.Kind == columnar.Decimal && isWideProduct(a, b)
-	out.exact = newExactForm(fill("$1 "+op+" $2", []term{a, b}), wide)
+	out.exact = newExactForm("$1 "+op+" $2", wide, a, b)
 	if out.trimmed != nil {
 		out.trimmed.exact = out.exact
 	}
 	return out
 }
 
-// newExactForm returns nil for code with so many operations that expressions would not compute it exactly. It leaves room
-// for one more.
-func newExactForm(code Text, wide bool) *exactForm {
-	if len(operation.FindAllStringIndex(code.Code, expr.MaxDepth)) == expr.MaxDepth {
+// newExactForm fills the template of one operation. It returns nil for code with so many operations that expressions
+// would not compute it exactly, and leaves room for the two that split it into pieces.
+func newExactForm(template string, wide bool, operands ...term) *exactForm {
+	form := &exactForm{Text: fill(template, operands), wide: wide, operations: 1}
+	for _, x := range operands {
+		if x.exact != nil {
+			form.operations += x.exact.operations
+		} else {
+			form.operations += len(operation.FindAllStringIndex(x.Code, expr.MaxDepth))
+		}
+	}
+	if form.operations+2 > expr.MaxDepth {
 		return nil
 	}
-	return &exactForm{code, wide}
+	return form
 }
 
 // signing returns the translation of a function that changes only the sign of a number.
@@ -77,7 +87,7 @@ func signing(template string) translation {
 	return func(t *translator, args []term) term {
 		out := likeFirst(template)(t, args)
 		if x, ok := args[0].exactOperand(); ok && x.isFloat() {
-			out.exact = newExactForm(fill(template, []term{x}), x.exact.wide)
+			out.exact = newExactForm(template, x.exact.wide, x)
 		}
 		return out
 	}

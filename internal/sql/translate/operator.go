@@ -3,6 +3,7 @@ package translate
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
@@ -30,6 +31,9 @@ func (t *translator) operator(e *syntax.Expr) term {
 		return t.build("not ($1 ?? true)", t.condition(e.Args[0]))
 	case "=", "<>", "<", "<=", ">", ">=", "is distinct from":
 		return t.compareRows(e.Text, t.fields(e.Args[0]), t.fields(e.Args[1]))
+	case pieceOperator:
+		index, _ := strconv.Atoi(e.Args[1].Text)
+		return t.expr(e.Args[0]).piece(index).typedAsPiece(index)
 	case "between":
 		low, high := t.fields(e.Args[1]), t.fields(e.Args[2])
 		return t.letAll(t.fields(e.Args[0]), func(x []term) term {
@@ -93,12 +97,13 @@ func (t *translator) choose(args []term) term {
 	for i := 1; i < len(args); i += 2 {
 		results = append(results, args[i])
 	}
+	written, _ := t.adapt(append(results, args[len(args)-1])...)
 	results, typ := t.unify(append(results, args[len(args)-1])...)
 	var conditions []term
 	for i := range len(results) - 1 {
 		conditions = append(conditions, t.convert(args[2*i], booleanType))
 	}
-	return t.byParts(results, func(results []term) term {
+	choice := func(results []term) (string, []term) {
 		var template strings.Builder
 		var parts []term
 		for i, c := range conditions {
@@ -106,8 +111,11 @@ func (t *translator) choose(args []term) term {
 			fmt.Fprintf(&template, "$%d ? $%d : ", 2*i+1, 2*i+2)
 		}
 		parts = append(parts, results[len(conditions)].operand(loose))
-		return t.typed(fmt.Sprint(&template, "$", len(parts)), parts)
-	}).like(typ)
+		return fmt.Sprint(&template, "$", len(parts)), parts
+	}
+	out := t.byParts(results, func(results []term) term { return t.typed(choice(results)) }).like(typ)
+	out.exact = choiceOfPieces(written, func(pieces []term) Text { return fill(choice(pieces)) })
+	return out
 }
 
 // chooseByValue translates CASE with an operand.
@@ -122,11 +130,15 @@ func (t *translator) chooseByValue(args []term) term {
 }
 
 func (t *translator) coalesce(args []term) term {
+	written, _ := t.adapt(args...)
 	args, typ := t.unify(args...)
 	if len(args) == 1 {
 		return args[0]
 	}
-	return t.build("coalesce("+placeholders(1, len(args), ", ")+")", args...).like(typ)
+	template := "coalesce(" + placeholders(1, len(args), ", ") + ")"
+	out := t.build(template, args...).like(typ)
+	out.exact = choiceOfPieces(written, func(pieces []term) Text { return fill(template, pieces) })
+	return out
 }
 
 func (t *translator) nullIf(args []term) term {

@@ -14,6 +14,8 @@ type Env struct {
 	Schema *columnar.Schema
 	// Column returns the name of a top-level column or object of Schema, and the type of the Value that computed it, if any.
 	Column func(id int) (name string, t Type)
+	// Pieces returns the columns that hold the pieces of a column, if any. It can be nil.
+	Pieces func(id int) []string
 	// Quote returns the user's text for a message.
 	Quote func(syntax.Span) string
 	Zone  *time.Location
@@ -238,6 +240,9 @@ func (t *translator) column(id int) term {
 	x := t.stored(id)
 	if x.InUTC {
 		return t.skippable(t.build("int($1)", x))
+	}
+	if t.Pieces != nil && t.Pieces(id) != nil {
+		x.exact = fromPieces(func(i int) term { return term{Text: Text{Code: Name(t.Pieces(id)[i])}, binds: atom} })
 	}
 	return x
 }
