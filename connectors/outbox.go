@@ -59,9 +59,9 @@ type OutboxPlan struct {
 	// and every take-over call it. So does each writer: at its start, after an outage and every minute. It returns
 	// ErrTransient in an outage.
 	Verify func(ctx context.Context, env Env, d Delivered) (Finding, error)
-	// EarlierResults, if set, is called before a pipeline's first epoch. It describes the target if that has the rows of an
-	// earlier run, which would then count twice, and says how to clear it. Otherwise it returns "" for both.
-	// After an error, the pipeline starts with a warning.
+	// EarlierResults, if set, is called when a pipeline starts from scratch. It describes the target if that has rows of an
+	// earlier run, which would count twice or stay outdated, and says how to remove them. Otherwise it returns "" for both.
+	// After ErrTransient, the pipeline runs, and asks again before the first delivery. Any other error refuses the run.
 	EarlierResults func(ctx context.Context, env Env) (target, remedy string, err error)
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)

@@ -6,48 +6,44 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
-// remoteSearchTimeout bounds the search for earlier results in each remote system.
-const remoteSearchTimeout = 10 * time.Second
-
 // checkFreshStart refuses a pipeline without any epoch whose sinks would add their rows to those of an earlier run.
-// It follows upgrade.Check, which has loaded the last epoch.
+// A remote target that is down is left to its outbox, which asks before the first delivery. checkFreshStart follows
+// upgrade.Check, which has loaded the last epoch.
 func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 	s := w.shard
-	if !s.Last.FoundNone() {
-		return nil
-	}
+	s.FreshStart = committed.FreshStart{}
 	var faults []error
 	for _, n := range s.Plan.Graph.Nodes {
-		if n.Kind != dsl.Sink || slices.Contains(w.policy.Drop, n.Name) || slices.Contains(w.policy.Drop, upgrade.AllOperators) {
+		if n.Kind != dsl.Sink {
 			continue
 		}
-		target, remedy, err := w.earlierResults(ctx, n)
-		if err != nil {
+		if slices.Contains(w.policy.Drop, n.Name) || slices.Contains(w.policy.Drop, upgrade.AllOperators) {
+			s.FreshStart.Accepted = append(s.FreshStart.Accepted, n)
+			continue
+		}
+		if !s.Last.FoundNone() {
+			continue
+		}
+		switch target, remedy, err := w.earlierResults(ctx, n); {
+		case err != nil && n.Sink.Outbox == nil:
 			return fmt.Errorf("sink %s: look for earlier results: %w", n.Name, err)
+		case errors.Is(err, connectors.ErrTransient):
+			s.FreshStart.Unchecked = append(s.FreshStart.Unchecked, committed.ShapeOf(n).Target)
+		case err != nil:
+			faults = append(faults, faultsIn(s.Plan.Graph, n, err)[0])
+		case target != "":
+			faults = append(faults, w.refuseResults(n, target, remedy))
 		}
-		if target == "" {
-			continue
-		}
-		resume := "to continue that run, use its --data or --brokers"
-		if s.Plan.TemporaryLog {
-			resume = "with --data DIR, later runs continue instead"
-		}
-		harm := "they would count twice"
-		if n.Table != nil && n.Sink.Log != nil {
-			harm = "nothing would delete its outdated rows"
-		}
-		faults = append(faults, Fault{
-			Node: n, Problem: s.Plan.Graph.Hide(target + " has the results of an earlier run, and this one starts from scratch, so " + harm),
-			Fix: s.Plan.Graph.Hide(fmt.Sprintf("%s, or append all the same with --drop-state %s; %s", remedy, n.Name, resume)),
-		})
 	}
 	if len(faults) == 0 {
 		return nil
@@ -60,6 +56,17 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 		return nil // the take-over refuses that, and has the right remedy
 	}
 	return errors.Join(faults...)
+}
+
+// refuseResults returns the fault of a sink whose target has earlier results.
+func (w *groupMembership) refuseResults(n *dsl.Node, target, remedy string) Fault {
+	p := w.shard.Plan
+	resume := "to continue that run, use its --data or --brokers"
+	if p.TemporaryLog {
+		resume = "with --data DIR, later runs continue instead"
+	}
+	refusal := outbox.RefuseResults(n, target, remedy)
+	return Fault{Node: n, Problem: p.Graph.Hide(refusal.Problem), Fix: p.Graph.Hide(refusal.Fix + "; " + resume)}
 }
 
 // hasLostEpochs reports whether the group's offsets or the changelog show epochs, although the splits topic has none.
@@ -81,14 +88,9 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (targ
 	if sink := s.Sinks()[n]; sink != nil {
 		return sink.EarlierResults()
 	}
-	if outbox := n.Sink.Outbox; outbox != nil && outbox.EarlierResults != nil {
-		ctx, cancel := context.WithTimeout(ctx, remoteSearchTimeout)
-		defer cancel()
-		target, remedy, err := outbox.EarlierResults(ctx, s.Connector(n))
-		if err != nil { // a sink may lack the right to read, and its rows can wait for a system that is down
-			s.Logger.Warn(s.Plan.Graph.Hide(fmt.Sprintf("sink %s: cannot tell whether its target has the results of an earlier run, which would count twice: %v", n.Name, err)))
-		}
-		return target, remedy, nil
+	if n.Sink.Outbox != nil {
+		target, remedy, err := outbox.EarlierResults(ctx, n, s.Connector(n))
+		return target, remedy + ", or write elsewhere", err // the outbox cannot offer that, since its rows wait for one target
 	}
 	// Without transactions, records can also be those of a first epoch that failed.
 	if n.Sink.Log == nil || s.Plan.TemporaryLog || w.options.AtLeastOnce {

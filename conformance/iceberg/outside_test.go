@@ -34,8 +34,8 @@ func noticesAnotherTable(l lake) {
 	j.data = l.TempDir()
 	j.fails("run", "table dropped.events has the results of an earlier run", "drop the table")
 	l.py("dropped.events", drop)
-	j.succeeds("run", "has rows from before this fresh start", "--to earliest")
-	j.succeeds("pipeline rewind --to earliest --yes")
+	j.fails("run", "table dropped.totals has the results of an earlier run", "--drop-state totals")
+	l.py("dropped.totals", drop)
 	j.succeeds("run")
 	l.expect("dropped.totals", totals(10))
 }

@@ -85,9 +85,7 @@ func reloadsAnEditedTable(t *testing.T, db *database) {
 	worker = run("", "--rebuild-state", "orders")
 	db.must("alter table copy drop note")
 	compare(worker)
-	if stopCleanly(t, worker); strings.Contains(worker.Output(), "fresh start") {
-		t.Errorf("a rebuild is taken for a fresh start:\n%s", worker.Output())
-	}
+	stopCleanly(t, worker)
 }
 
 // copyPipeline keeps the table copy a copy of t.

@@ -72,7 +72,7 @@ func TestClickHouse(t *testing.T) {
 		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
 		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
 		"dropped repeat": chDroppedRepeat, "copies": chCopies,
-		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild, "dropped table": chDropped, "no rows": chNoRows,
+		"corrected table": chCorrected, "keys": chKeys, "earlier results": chEarlierResults, "restored log": chRestored, "rebuild": chRebuild, "dropped table": chDropped, "no rows": chNoRows,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := clickhouse{db.Process, t, db.address}
@@ -321,8 +321,18 @@ func chKeys(t *testing.T, db clickhouse) {
 	}
 }
 
-func chOldRows(t *testing.T, db clickhouse) {
-	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "create: true") })
+// A fresh start appended all rows a second time.
+func chEarlierResults(t *testing.T, db clickhouse) {
+	g := newGrowing(t, fmt.Sprintf(`events: {from: rows, clickhouse: {url: "http://%s", table: t, create: true}}`, db.address))
+	const sums = "SELECT count(), sum(n) FROM t"
+	g.command("run", true)
+	g.refusesFreshStart("events", "truncate the table")
+	db.Must("TRUNCATE TABLE t")
+	g.command("run", true)
+	expect(t, db, sums, "3|6")
+	g.refusesFreshStart("events", "count twice")
+	g.command("run --drop-state events", true)
+	expect(t, db, sums, "6|12")
 }
 
 func chRestored(t *testing.T, db clickhouse) {
@@ -338,7 +348,7 @@ func chRestored(t *testing.T, db clickhouse) {
 // Adding a column to a copied table was refused, and with --drop-state a row that was deleted meanwhile stayed.
 func chRebuild(t *testing.T, db clickhouse) {
 	input, data := rig.WriteFile(t, "in.csv", "id,a,b\n1,1,1\n2,2,2\n"), t.TempDir()
-	run := func(filter, more string, flags ...string) string {
+	run := func(filter, more string, flags ...string) {
 		pipeline := fmt.Sprintf(`pipeline: p
 sources:
   rows: {file: %q, format: csv, schema: {id: int64, a: int64, b: int64}}
@@ -348,17 +358,14 @@ operators:
 sinks:
   out: {from: sums, clickhouse: {url: "http://%s", table: t, create: true}}
 `, input, filter, more, db.address)
-		out, said, err := rig.Millrace(t, append([]string{"run", rig.WriteFile(t, "p.yaml", pipeline), "--data", data, "--listen", "none", "--admin-listen", "none"}, flags...)...)
+		_, said, err := rig.Millrace(t, append([]string{"run", rig.WriteFile(t, "p.yaml", pipeline), "--data", data, "--listen", "none", "--admin-listen", "none"}, flags...)...)
 		if err != nil {
 			t.Fatalf("%v: %s", err, said)
 		}
-		return out + said
 	}
 	run("id > 0", "")
 	db.Must("ALTER TABLE t ADD COLUMN b Nullable(Int64)")
-	if said := run("id > 1", ", b: sum(b)", "--rebuild-state", "sums"); strings.Contains(said, "fresh start") {
-		t.Error(said)
-	}
+	run("id > 1", ", b: sum(b)", "--rebuild-state", "sums")
 	expect(t, db, "SELECT id, a, b FROM t FINAL", "2|2|2")
 }
 

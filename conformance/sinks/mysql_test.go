@@ -72,7 +72,7 @@ func testMySQL(t *testing.T, server *rig.MySQL) {
 		"outside changes": sqlOutside[mysql], "every type": myTypes, "existing types": myExistingTypes, "key types": myKeyTypes, "hostile names": myNames,
 		"collations": myCollations, "second index": mySecondIndex, "last change wins": myLastChange, "rejections": myRejections, "large": myLarge,
 		"fixes": myFixes, "rights": myRights, "null keys": myNullKeys, "repeated hour": myRepeatedHour, "foreign key": myForeignKey, "identity": myIdentity,
-		"old rows": myOldRows, "earlier results": myEarlierResults, "deadlock": myDeadlock, "server settings": mySettings,
+		"earlier results": sqlEarlierResults[mysql], "deadlock": myDeadlock, "server settings": mySettings,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := mysql{server, t, "test", "root"}
@@ -249,14 +249,6 @@ func myIdentity(t *testing.T, db mysql) {
 	db.Must(nextSecond + "DROP TABLE t")
 	_, err := sinktest.Deliver(t, s.open(), part(d, 1, 2))
 	expectBroken(t, err, "is not the table")
-}
-
-func myEarlierResults(t *testing.T, db mysql) {
-	findsEarlierResults(t, db.sink(emails, "", "", "create: true"), func() { db.Must("TRUNCATE t") })
-}
-
-func myOldRows(t *testing.T, db mysql) {
-	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") })
 }
 
 func myForeignKey(t *testing.T, db mysql) {

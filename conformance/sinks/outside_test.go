@@ -29,7 +29,6 @@ type growing struct {
 	t                 *testing.T
 	input, data, rows string
 	sinks             string
-	fresh             bool // the next run finds old rows
 }
 
 func newGrowing(t *testing.T, sinks string) *growing {
@@ -46,7 +45,8 @@ func (g *growing) add(rows string) {
 }
 
 // command runs one on the pipeline, and expects its outcome and some words. The guide must have those too.
-func (g *growing) command(line string, succeeds bool, words ...string) {
+// It returns the output.
+func (g *growing) command(line string, succeeds bool, words ...string) string {
 	g.t.Helper()
 	file := rig.WriteFile(g.t, "p.yaml", fmt.Sprintf(`pipeline: p
 sources: {rows: {file: %q, format: csv, schema: {id: int64, n: int64}}}
@@ -58,7 +58,7 @@ sinks: {%s}
 		args = append(args, "--listen", "none", "--admin-listen", "none")
 	}
 	out, said, err := rig.Millrace(g.t, args...)
-	if said += out; (err == nil) != succeeds || strings.Contains(said, "fresh start") != g.fresh {
+	if said += out; (err == nil) != succeeds {
 		g.t.Fatalf("%s: %v\n%s", line, err, said)
 	}
 	guide, err := os.ReadFile("../../docs/guide/outside-changes.md")
@@ -67,15 +67,24 @@ sinks: {%s}
 			g.t.Errorf("%s: want %q in the guide (%v), and in:\n%s", line, want, err, said)
 		}
 	}
+	return said
 }
 
-// startAfresh follows the advice for a target with old rows. It once was to empty the target, which then stayed empty.
-func (g *growing) startAfresh() {
-	g.data, g.rows, g.fresh = g.t.TempDir(), "", true
+// refusesFreshStart moves to a new data directory, and expects that a sink refuses the run with some words.
+func (g *growing) refusesFreshStart(sink, words string) {
+	g.t.Helper()
+	g.data = g.t.TempDir()
+	if said := g.command("run", false, "--drop-state"); !strings.Contains(said, words) || !strings.Contains(said, "--drop-state "+sink) {
+		g.t.Errorf("want %q for sink %s in:\n%s", words, sink, said)
+	}
+}
+
+// startAfresh follows the advice for the sink totals, whose target kept the keys that the new input lacks.
+func (g *growing) startAfresh(empty func()) {
+	g.rows = ""
 	g.add("id,n\n1,7")
-	g.command("run", true, "--to earliest")
-	g.fresh = false
-	g.command("pipeline rewind --to earliest --yes", true)
+	g.refusesFreshStart("totals", "nothing would delete its outdated rows")
+	empty()
 	g.command("run", true)
 }
 
@@ -126,7 +135,7 @@ func sqlOutside[S sqlServer](t *testing.T, db S) {
 	g.command("run --rebuild-state totals", true)
 	expect(t, db, both, "5|110", "6|110")
 
-	// A sink that came back warned of old rows, although its refresh deletes them.
+	// A sink that comes back is refreshed.
 	all := g.sinks
 	_, g.sinks, _ = strings.Cut(all, "\n")
 	g.sinks += ", other: {from: sums, topic: other}"
@@ -135,11 +144,30 @@ func sqlOutside[S sqlServer](t *testing.T, db S) {
 	g.command("run --rebuild-state totals", true)
 	expect(t, db, both, "5|110", "6|110")
 
-	g.data = t.TempDir()
-	g.command("run", false)
+	g.refusesFreshStart("events", "count twice")
 	db.Must("DELETE FROM e")
-	g.startAfresh()
+	g.startAfresh(func() { db.Must("DELETE FROM t") })
 	expect(t, db, "SELECT id, n FROM t", "1|7")
+
+	db.Must("DELETE FROM e; INSERT INTO t VALUES (9, 9)")
+	g.refusesFreshStart("totals", "delete its rows")
+	g.command("run --drop-state totals", true)
+	expect(t, db, both, "2|16", "1|7")
+}
+
+// A user who could only insert got a warning at a fresh start, and then all rows twice.
+func pgWriteOnly(t *testing.T, db postgres) {
+	const sink = `events: {from: rows, postgres: {url: %q, table: e, create: true}}`
+	g := newGrowing(t, fmt.Sprintf(sink, db.URL()))
+	g.command("run", true)
+	db.Must("CREATE ROLE appender LOGIN; GRANT USAGE ON SCHEMA public TO appender; GRANT INSERT ON e TO appender; GRANT ALL ON millrace_deliveries TO appender")
+	g.sinks = fmt.Sprintf(sink, strings.Replace(db.URL(), "postgres@", "appender@", 1))
+	g.refusesFreshStart("events", "cannot tell whether")
+	db.Must("TRUNCATE e")
+	g.command("run --drop-state events", true)
+	g.add("4,4")
+	g.command("run", true)
+	expect(t, db, "SELECT count(*), sum(n) FROM e", "4|10")
 }
 
 func chDropped(t *testing.T, db clickhouse) {
@@ -153,7 +181,7 @@ func chDropped(t *testing.T, db clickhouse) {
 	g.command("plan", true)
 	expect(t, db, "SELECT count(), sum(n) FROM t FINAL", "3|6")
 
-	g.startAfresh()
+	g.startAfresh(func() { db.Must("TRUNCATE TABLE t") })
 	expect(t, db, "SELECT id, n FROM t FINAL", "1|7")
 }
 

@@ -5,7 +5,6 @@ package sinks
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -62,40 +61,19 @@ func pgReferencedSwaps(t *testing.T, db postgres) {
 	expect(t, db, "SELECT count(*) FROM child", "4")
 }
 
-func pgEarlierResults(t *testing.T, db postgres) {
-	findsEarlierResults(t, db.sink(emails, "", "", "create: true"), func() { db.Must("TRUNCATE t") })
-}
-
-func pgOldRows(t *testing.T, db postgres) {
-	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") })
-}
-
-// After a fresh start, a copy kept the rows that had been deleted meanwhile, and nothing said so. Later a
-// rebuild was taken for a fresh start.
-func warnsOfOldRows(t *testing.T, plan func() subject) {
-	for run, want := range []int{0, 1, 0} {
-		var log strings.Builder
-		s := plan()
-		sink, err := s.plan.Outbox.New(connectors.Env{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
-		d := sinktest.Delivery(s.rows(changes("1a")...), s.rows(changes("2b")...))
-		d.Continues = run == 2
-		otherWriter := d
-		otherWriter.Partition++
-		for _, d := range []connectors.Delivery{part(d, 0, 1), part(d, 0, 1), part(d, 1, 2), otherWriter} {
-			if _, err := sinktest.Deliver(t, sink, d); err != nil {
-				t.Error(err)
-			}
-		}
-		if _ = sink.Close(); strings.Count(log.String(), "millrace pipeline rewind") != want {
-			t.Errorf("want %d warnings, got %q", want, &log)
-		}
+func sqlEarlierResults[S sqlServer](t *testing.T, db S) {
+	plan := func(table, source, key string) subject {
+		return newSubject(t, verbOf(db), emails, source, fmt.Sprintf("%s%s: {url: %q, table: %s, create: true}", key, verbOf(db), db.URL(), table))
+	}
+	findsEarlierResults(t, plan("e", "", ""), func() { db.Must("TRUNCATE e") })
+	findsEarlierResults(t, plan("t", "table: id", ""), func() { db.Must("DELETE FROM t") })
+	if plan("u", "", "key: id, ").plan.Outbox.EarlierResults != nil {
+		t.Error("a stream that replaces its rows by key is asked for earlier results")
 	}
 }
 
-// A fresh start appended all rows to the table a second time. empty deletes the table's rows.
+// A fresh start appended all rows to the table a second time, or kept the keys that had been deleted meanwhile. empty
+// deletes the table's rows.
 func findsEarlierResults(t *testing.T, s subject, empty func()) {
 	expect := func(pipeline string, found bool) {
 		t.Helper()

@@ -51,10 +51,10 @@ func TestPostgres(t *testing.T) {
 			"contract": sqlContract[postgres], "every type": pgTypes, "hostile names": pgNames, "existing types": pgExistingTypes, "last change wins": pgLastChange,
 			"rejections": pgRejections, "many chunks": pgChunks, "fixes": pgFixes, "refusals": pgRefusals, "altered table": pgAltered,
 			"lost commits": sqlLostCommits[postgres], "racing writers": sqlRace[postgres], "frozen in COPY": pgFrozen, "no session state": pgSession,
-			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "earlier results": pgEarlierResults, "silent server": pgSilent, "date keys": pgDateKeys,
+			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "earlier results": sqlEarlierResults[postgres], "silent server": pgSilent, "date keys": pgDateKeys,
 			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": sqlRestored[postgres],
 			"strict": sqlStrict[postgres], "many tables": sqlManyTables[postgres], "no rows": sqlNoRows[postgres], "edits": sqlEdits[postgres],
-			"verdicts": pgVerdicts, "earlier markers": pgEarlierMarkers, "foreign key": pgForeignKey, "outside changes": sqlOutside[postgres],
+			"verdicts": pgVerdicts, "write only": pgWriteOnly, "earlier markers": pgEarlierMarkers, "foreign key": pgForeignKey, "outside changes": sqlOutside[postgres],
 		} {
 			t.Run(name, func(t *testing.T) {
 				db := postgres{server, t}

@@ -67,7 +67,6 @@ type target struct {
 	exactlyOnce bool
 	zone        *time.Location
 	inserts     atomic.Int64 // by all writers
-	examined    atomic.Bool  // one of them has looked for older rows
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
@@ -88,6 +87,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		p.Outbox.Keys = keyLister{t, key}.list
 	}
 	p.Outbox.Verify = t.verify
+	p.Outbox.EarlierResults = t.earlierResults
 	p.Outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	switch {
 	case !t.exactlyOnce:

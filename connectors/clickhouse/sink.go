@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 // maxViolations bounds the rows of a delivery that may violate a constraint. The server names only the
@@ -52,9 +51,6 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 	}
 	table, err := s.prepare(ctx, s.client, s.env, d.Target)
 	if err != nil || d.From == d.To {
-		return err
-	}
-	if err := s.warnOfOldRows(ctx, d); err != nil {
 		return err
 	}
 	s.watchRepeat(d, table)
@@ -98,22 +94,6 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 func (s *sink) Close() error {
 	if s.client != nil {
 		s.client.close()
-	}
-	return nil
-}
-
-// warnOfOldRows warns once if the copy of a table begins in a target that has rows. Nothing deletes those whose keys
-// the table has lost.
-func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
-	if !s.rows.Changes || d.From != d.Start || d.Continues || s.env.Logger == nil || s.examined.Load() {
-		return nil
-	}
-	old, err := query[struct{}](ctx, s.client, fmt.Sprintf("SELECT 1 FROM %s FINAL WHERE bitShiftRight(%s, 80) < %d LIMIT 1", s.table.SQL(), versionColumn, d.UID.Time().UnixMilli()))
-	if errors.Is(err, connectors.ErrTransient) { // any other fault, such as a lack of the right SELECT, need not stop an insert
-		return err
-	}
-	if !s.examined.Swap(true) && len(old) > 0 {
-		s.env.Logger.Warn("sink " + s.env.Node + ": " + flat.OldRows(s.env, s.table))
 	}
 	return nil
 }

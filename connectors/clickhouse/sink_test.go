@@ -33,6 +33,7 @@ type mock struct {
 	column     string // the type of n, if not Int64
 	insert     http.HandlerFunc
 	grant      string // the answer to CHECK GRANT
+	anyRow     string // the answer to a search for a row
 }
 
 // start returns the options of a sink that writes to m.
@@ -55,6 +56,8 @@ func (m *mock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"name": "n", "type": %q}`, cmp.Or(m.column, "Int64"))
 	case bytes.HasPrefix(sql, []byte("CHECK GRANT")):
 		fmt.Fprintln(w, m.grant)
+	case bytes.HasPrefix(sql, []byte("SELECT 1 FROM `t`")):
+		fmt.Fprintln(w, m.anyRow)
 	default:
 		fmt.Fprintln(w, `{"name": "me"}`)
 	}

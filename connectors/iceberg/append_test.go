@@ -147,6 +147,5 @@ func TestChanges(t *testing.T) {
 	r.send(`{"n":2,"v":"c"}`)
 	r.wantRows(`{"n":1,"v":"a","change":"set","sequence":4294967296}`, `{"n":1,"v":null,"change":"delete","sequence":4294967297}`,
 		`{"n":2,"v":"b","change":"set","sequence":4294967298}`, `{"n":2,"v":"c","change":"set","sequence":8589934592}`)
-	wantText(t, &r.warnings, "has rows from before this fresh start")
 	wantSet(t, "keys", r.keys(), []string{"1", "1", "2", "2"})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/iceberg/internal/catalog"
 	"github.com/millrace/millrace/connectors/iceberg/internal/table"
-	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 // maxDraftAge is well below the days after which a table's maintenance removes files that no snapshot has.
@@ -85,13 +84,11 @@ func (s *sink) reportLosses(d connectors.Delivery, loaded *catalog.Table, at pos
 	if s.mode == appendMode { // no rebuild could end the doubt
 		doubt = func(reason string) { warn(s.env, "%s", reason) }
 	}
-	switch current := loaded.Current(); {
+	switch {
 	case at.To < d.From:
 		warn(s.env, "%s has lost commits with rows that were delivered; sending them again", s.name)
 	case at.Delivery != "" && loaded.RolledBack(at.Sequence):
 		doubt(fmt.Sprintf("%s was rolled back, and the rows that it has lost are not sent again", s.name))
-	case at.Delivery == "" && s.mode != appendMode && !d.Continues && current != nil && current.Summary["total-records"] != "0":
-		warn(s.env, "%s", flat.OldRows(s.env, s.name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(at.Fields)) {
 		if b.ids[name] != at.Fields[name] {

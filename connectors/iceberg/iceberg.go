@@ -105,9 +105,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	outbox.Extendable = t.mode == mirrorMode
 	outbox.Layout = fmt.Sprint(t.mode, t.key)
 	outbox.Verify = t.verify
-	if t.mode != mirrorMode {
-		outbox.EarlierResults = t.earlierResults
-	}
+	outbox.EarlierResults = t.earlierResults
 	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	if t.key != nil {
 		outbox.Keys = t.listKeys

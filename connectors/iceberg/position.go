@@ -88,8 +88,11 @@ func (t *target) earlierResults(ctx context.Context, env connectors.Env) (target
 			at, ok := positionIn(loaded, property)
 			return ok && at.Pipeline == env.Pipeline
 		}
-		if loaded != nil && slices.ContainsFunc(positionProperties(loaded), isOwn) {
-			target, remedy = "table "+t.name.String(), "drop the table, or write to another one"
+		if loaded == nil || !slices.ContainsFunc(positionProperties(loaded), isOwn) {
+			return nil
+		}
+		if current := loaded.Current(); current != nil && current.Summary["total-records"] != "0" {
+			target, remedy = "table "+t.name.String(), "drop the table"
 		}
 		return nil
 	})

@@ -107,3 +107,20 @@ func TestAnOutageIsNoVerdict(t *testing.T) {
 		}
 	}
 }
+
+// A fresh start of a mirror kept the keys that had been deleted meanwhile.
+func TestEarlierResultsOfAMirror(t *testing.T) {
+	r := newRig(t, "n: int64", "n", "")
+	want := func(pipeline, want string) {
+		t.Helper()
+		if got, _, err := r.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: pipeline}); got != want || err != nil {
+			t.Errorf("pipeline %s finds %q, want %q: %v", pipeline, got, want, err)
+		}
+	}
+	want("test", "")
+	r.send(`{"n":1}`)
+	want("test", "table web.t")
+	want("other", "")
+	r.send(`-{"n":1}`)
+	want("test", "")
+}

@@ -95,6 +95,16 @@ func (s *session) survey(ctx context.Context, d connectors.Delivered) (f sqlsink
 	return f, err
 }
 
+// HasRows implements sqlsink.Database.
+func (t *target) HasRows(ctx context.Context, env connectors.Env, conn sqlsink.Conn) (bool, error) {
+	s, err := t.newSession(ctx, env, conn)
+	if err != nil {
+		return false, err
+	}
+	found, err := s.find(ctx, anyRow)
+	return found, s.explain(ctx, err)
+}
+
 func pack(rejected []sqlsink.Rejection) []byte {
 	if len(rejected) == 0 {
 		return nil

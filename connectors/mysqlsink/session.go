@@ -26,8 +26,6 @@ const (
 	serverSQL = `SELECT @@read_only, @@max_allowed_packet, @@log_bin AND @@binlog_format = 'STATEMENT'`
 	// limitsSQL makes the server end the transaction of a frozen worker, between statements or within one.
 	limitsSQL = `SET wait_timeout = 10, net_read_timeout = 10, innodb_lock_wait_timeout = 2, lock_wait_timeout = 2`
-	// oldRowsSQL selects whether a table has rows, and no other writer of an outbox has a marker.
-	oldRowsSQL = `SELECT EXISTS (SELECT 1 FROM %s) AND NOT EXISTS (SELECT 1 FROM %s WHERE outbox = '%s' AND writer <> %d)`
 )
 
 // session is a connection to a target. It implements sqlsink.Session.
@@ -115,11 +113,6 @@ func (s *session) isolation() string {
 
 // touchSQL fails if the table is missing. Otherwise the table keeps its name and columns until the transaction ends.
 func (t *target) touchSQL() string { return "SELECT 1 FROM " + t.Table.SQL() + " LIMIT 0" }
-
-func (s *session) HasOldRows(ctx context.Context, d connectors.Delivery) (bool, error) {
-	old, err := s.conn.Row(ctx, fmt.Sprintf(oldRowsSQL, s.Table.SQL(), s.markers().SQL(), d.UID, d.Partition))
-	return err == nil && old[0] == "1", err
-}
 
 func (s *session) Commit(ctx context.Context) error {
 	return s.run(ctx, "COMMIT", "SET wait_timeout = DEFAULT")

@@ -23,9 +23,6 @@ LOCK TABLE ONLY %s IN ROW EXCLUSIVE MODE`
 const rivalsSQL = `FROM pg_catalog.pg_stat_activity
 WHERE application_name = $1 AND datname = pg_catalog.current_database() AND pid <> pg_catalog.pg_backend_pid()`
 
-// oldRowsSQL selects whether a table has rows that no other writer of an outbox can have written.
-const oldRowsSQL = `SELECT EXISTS (SELECT FROM %s) AND NOT EXISTS (SELECT FROM %s WHERE outbox = $1 AND writer <> $2)`
-
 // session implements sqlsink.Session.
 type session struct {
 	*target
@@ -60,11 +57,6 @@ func (s *session) Begin(ctx context.Context, d connectors.Delivery) (sqlsink.Mar
 		return sqlsink.Marker{}, err
 	}
 	return s.lockMarker(ctx, d)
-}
-
-func (s *session) HasOldRows(ctx context.Context, d connectors.Delivery) (bool, error) {
-	old, err := s.conn.Row(ctx, fmt.Sprintf(oldRowsSQL, s.Table.SQL(), s.markers().SQL()), d.UID.String(), fmt.Sprint(d.Partition))
-	return err == nil && old[0] == "t", err
 }
 
 func (s *session) Commit(ctx context.Context) error { return s.conn.Run(ctx, "COMMIT") }

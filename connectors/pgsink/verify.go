@@ -49,3 +49,9 @@ func (t *target) Survey(ctx context.Context, env connectors.Env, shared sqlsink.
 	f.Replaced = f.Identified && relation != has[1]
 	return f, nil
 }
+
+// HasRows implements sqlsink.Database.
+func (t *target) HasRows(ctx context.Context, _ connectors.Env, conn sqlsink.Conn) (bool, error) {
+	rows, err := conn.(*pg.Conn).Query(ctx, "SELECT 1 FROM "+t.Table.SQL()+" LIMIT 1")
+	return len(rows) > 0, err
+}

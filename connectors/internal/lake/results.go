@@ -30,7 +30,7 @@ func (p *sinkPlan) earlierResults(ctx context.Context, env connectors.Env, place
 		return !found && searched < maxSearched
 	})
 	if found {
-		return "folder " + place, "remove its files, or write to another folder", nil
+		return "folder " + place, "remove its files", nil
 	}
 	return "", "", err
 }

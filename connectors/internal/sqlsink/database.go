@@ -19,6 +19,8 @@ type Database interface {
 	Open(ctx context.Context, env connectors.Env, conn Conn) (Session, error)
 	// Survey changes nothing. On a standby, which may only lag, it returns ErrTransient.
 	Survey(ctx context.Context, env connectors.Env, conn Conn, d connectors.Delivered) (Survey, error)
+	// HasRows reports whether the table, which must exist, has any row.
+	HasRows(ctx context.Context, env connectors.Env, conn Conn) (bool, error)
 	// ListKeys is connectors.OutboxPlan.Keys, given the key's columns in its order.
 	ListKeys(ctx context.Context, env connectors.Env, key *columnar.Schema, emit func(*columnar.Batch) error) error
 }
@@ -33,8 +35,6 @@ type Session interface {
 	// Begin starts a transaction, during which the table keeps its columns. It locks the partition's marker,
 	// which is at d.Start if it is new. So it waits for any other attempt, and keeps later ones waiting.
 	Begin(ctx context.Context, d connectors.Delivery) (Marker, error)
-	// HasOldRows reports whether the table has rows that no other writer of the outbox can have written.
-	HasOldRows(ctx context.Context, d connectors.Delivery) (bool, error)
 	// NewWriter reads the table's columns anew, since the server would round values for one that was narrowed.
 	NewWriter(ctx context.Context) (Writer, error)
 	// MoveMarker sets the marker to the delivery's end.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/flat"
 )
 
 type target struct {
@@ -146,25 +145,9 @@ func (s *sink) commit(ctx context.Context) error {
 	return s.session.Commit(ctx)
 }
 
-// warnOfOldRows warns if the copy of a table begins in a target that has rows. Nothing deletes those whose keys
-// the table has lost.
-func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
-	if !s.Rows.Changes || d.From != d.Start || d.Continues || s.env.Logger == nil {
-		return nil
-	}
-	old, err := s.session.HasOldRows(ctx, d)
-	if old {
-		Warn(s.env, "%s", flat.OldRows(s.env, s.table))
-	}
-	return err
-}
-
 // write copies the rows from an offset to the delivery's end. The offset precedes the delivery if the
 // database has lost commits, as in a failover to an asynchronous standby.
 func (s *sink) write(ctx context.Context, d connectors.Delivery, from int64) ([]Rejection, error) {
-	if err := s.warnOfOldRows(ctx, d); err != nil {
-		return nil, err
-	}
 	l, err := s.newLoader(ctx, d)
 	if err != nil {
 		return nil, err

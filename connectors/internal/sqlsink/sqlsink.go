@@ -66,7 +66,7 @@ func (c *Config) Plan(in connectors.SinkInput, db Database, key string) *connect
 	outbox.Extendable = c.Rows.ComparableKey() != nil
 	outbox.Layout = "key (" + key + ")"
 	outbox.Verify = t.verify
-	if !c.Upserts() {
+	if c.Rows.Changes || !c.Upserts() { // a stream with a key replaces its own rows, and deletes none
 		outbox.EarlierResults = t.earlierResults
 	}
 	if schema := c.Rows.KeySchema(in); schema != nil {

@@ -34,14 +34,9 @@ func (t target) earlierResults(ctx context.Context, env connectors.Env) (target,
 		if err != nil || !m.Marked || m.Absent || m.Replaced {
 			return err
 		}
-		session, err := t.db.Open(ctx, env, conn)
-		if err != nil {
-			return err
-		}
-		session.Use(conn)
-		hasRows, err := session.HasOldRows(ctx, connectors.Delivery{})
+		hasRows, err := t.db.HasRows(ctx, env, conn)
 		if hasRows {
-			target, remedy = "table "+t.table, "delete its rows, or write to another table"
+			target, remedy = "table "+t.table, "delete its rows"
 		}
 		return err
 	})

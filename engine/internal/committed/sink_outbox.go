@@ -29,6 +29,16 @@ type Outbox struct {
 	Continues bool `json:"continues,omitempty"`
 	// Inherits is set if the target must still have the rows that the earlier outbox has delivered.
 	Inherits bool `json:"inherits,omitempty"`
+	// Unchecked is set while the target must still be asked for the results of an earlier run. No rows are sent until then.
+	Unchecked bool `json:"unchecked,omitempty"`
+}
+
+// FreshStart is what a worker knows about the results of an earlier run in the targets of its sinks.
+type FreshStart struct {
+	// Unchecked lists the targets that were down when the pipeline started from scratch, by OutboxShape.Target.
+	Unchecked []string
+	// Accepted lists the sinks whose targets the user takes as they are.
+	Accepted []*dsl.Node
 }
 
 // OutboxProgress is how far one partition has been written and delivered:
@@ -224,7 +234,7 @@ func (o *Outbox) IsIn(t *client.Topic) bool {
 // PrepareOutboxes makes the next epoch record the outboxes of the present pipeline. An outbox that is new, has another
 // shape or has lost records begins a new UID at its topic's end. The caller has made sure that the waiting rows may be
 // discarded.
-func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryScan) error {
+func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryScan, fresh FreshStart) error {
 	gone, now := maps.Clone(last.Outboxes), map[string]Outbox{}
 	for _, n := range l.plan.Outboxes() {
 		as := last.StableName(n)
@@ -239,6 +249,7 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 			if box, err = l.newOutbox(ctx, n, l.plan.OutboxTopic(as)); err != nil {
 				return fmt.Errorf("sink %s: prepare its outbox: %w", n.Name, err)
 			}
+			box.Unchecked = earlier.Unchecked || !known && slices.Contains(fresh.Unchecked, box.Shape.Target)
 			if earlier.Shape.Target == box.Shape.Target {
 				box.continueFrom(earlier)
 			}
@@ -246,6 +257,9 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 				box.Continues = true
 			}
 			last.mustCommit = true
+		}
+		if box.Unchecked && slices.Contains(fresh.Accepted, n) {
+			box.Unchecked, last.mustCommit = false, true
 		}
 		now[as] = box
 		delete(gone, as)

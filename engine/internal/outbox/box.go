@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -26,6 +27,7 @@ type box struct {
 	set        *Set
 	node       *dsl.Node
 	name       string // the sink's stable name
+	target     string // its OutboxShape.Target
 	plan       *connectors.OutboxPlan
 	limits     limits
 	schema     *columnar.Schema // with the extra columns
@@ -35,7 +37,8 @@ type box struct {
 	hasCode    bool // the sink runs a Go program's code, so a watchdog watches its deliveries
 	paced      bool // see pace
 	partitions []*partition
-	resumedAt  time.Time // when Start found an open delivery that a rejected row may have stopped, or zero; see partition_extend.go
+	resumedAt  time.Time   // when Start found an open delivery that a rejected row may have stopped, or zero; see partition_extend.go
+	unchecked  atomic.Bool // as committed; see fresh_start.go
 
 	// Only the goroutine that calls the methods of Set uses the fields below.
 	record     committed.Outbox // as committed
@@ -54,6 +57,7 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 	env, p := s.Env(n).WithService(dbcopy.StableName(name)), n.Sink.Outbox
 	b := &box{set: s, node: n, name: name, plan: p, limits: limits{OutboxPlan: p, whole: n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
 	b.env, b.suspended = env, slices.Contains(s.Suspended, n)
+	b.target = record.Shape.Target
 	b.hasCode = slices.Contains(s.Plan.Code(), n)
 	b.paced = plan.PacesDeliveries(n)
 	if p.Extendable && b.strict() && slices.ContainsFunc(record.Partitions, func(at committed.OutboxProgress) bool { return at.Done < at.To }) {
@@ -83,8 +87,12 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 // commit hands a committed record to the partitions.
 func (b *box) commit(record committed.Outbox) {
 	b.endEpoch()
+	released := b.unchecked.Swap(record.Unchecked) && !record.Unchecked
 	for i, p := range b.partitions {
 		p.commit(record.Partitions[i])
+		if released {
+			p.changed.Notify()
+		}
 	}
 	backlog, _ := record.Backlog()
 	b.record, b.room = record, b.maxBacklog()-backlog.Bytes
@@ -117,7 +125,7 @@ func (b *box) written() (bytes int64) {
 // due reports whether a commit would change the outbox's committed record. In a full outbox no row waits for its age,
 // since no further row will come to fill the next delivery.
 func (b *box) due(hurry bool) bool {
-	return slices.ContainsFunc(b.partitions, func(p *partition) bool { return p.due(hurry || b.full()) })
+	return b.record.Unchecked && b.cleared() || slices.ContainsFunc(b.partitions, func(p *partition) bool { return p.due(hurry || b.full()) })
 }
 
 // behind reports whether the sink has more to send than its open deliveries: the outbox is full, or the waiting rows of

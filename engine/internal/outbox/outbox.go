@@ -68,6 +68,7 @@ type Set struct {
 	Suspended []*dsl.Node
 
 	boxes   []*box
+	cleared *clearedTargets    // see fresh_start.go
 	cancel  context.CancelFunc // nil while the set is stopped
 	running sync.WaitGroup
 	failure atomic.Pointer[error]
@@ -80,6 +81,7 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 		return nil
 	}
 	ctx, s.cancel = context.WithCancel(ctx)
+	s.cleared = &clearedTargets{}
 	for _, n := range s.Plan.Outboxes() {
 		name := last.StableName(n)
 		b, err := openBox(s, n, name, last.Outboxes[name])
@@ -87,6 +89,8 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 		if err != nil {
 			return s.fail(fmt.Errorf("open sink %s: %w", n.Name, err))
 		}
+	}
+	for _, b := range s.boxes { // only now, since a partition reads s.boxes
 		if b.suspended {
 			continue
 		}
@@ -95,7 +99,7 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 			s.running.Go(func() {
 				err := p.run(ctx)
 				if ctx.Err() == nil {
-					s.fail(&SinkError{n, withRemedy(err, n)})
+					s.fail(&SinkError{b.node, withRemedy(err, b.node)})
 				}
 			})
 		}
@@ -212,9 +216,10 @@ func (s *Set) Record(o *committed.Outcome, w committed.Writer) {
 	if len(s.boxes) == 0 {
 		return
 	}
-	all := map[string]committed.Outbox{}
+	all, cleared := map[string]committed.Outbox{}, s.cleared.list()
 	for _, b := range s.boxes {
 		record := b.record
+		record.Unchecked = record.Unchecked && !slices.Contains(cleared, b.target)
 		record.Partitions = nil
 		for _, p := range b.partitions {
 			record.Partitions = append(record.Partitions, p.next(w, s.Hurry || b.written() >= b.room))

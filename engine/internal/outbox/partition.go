@@ -74,13 +74,16 @@ func (p *partition) run(ctx context.Context) error {
 			}
 		}
 		now, trimAt := time.Now(), time.UnixMilli(at.KeptMs).Add(p.box.set.Keep)
+		unchecked := p.box.unchecked.Load()
 		var err error
 		switch {
 		case at.Done == at.To && p.verifyDue():
 			err = p.verifyIdle(ctx, at)
 		case trimmed < at.Kept && !now.Before(trimAt):
 			p.trim(ctx, at.Kept)
-		case at.Done < at.To && done == nil:
+		case at.Done < at.To && unchecked && !p.box.cleared():
+			err = p.retry(ctx, func() error { return p.box.checkTarget(ctx) })
+		case at.Done < at.To && done == nil && !unchecked:
 			err = p.retry(ctx, func() error { return p.deliver(ctx, at) })
 		case p.limits().exceeded(at.Waiting) && (boundary == nil || boundary.from != at.To):
 			err = p.retry(ctx, func() error { return p.findBoundary(ctx, at) })

@@ -97,6 +97,8 @@ type Shard struct {
 	NewRewindCheck func() dataflow.RewindCheck
 	CheckStream    dataflow.StreamCheck
 	AcceptGap      bool
+	// FreshStart is set by a worker before it takes over.
+	FreshStart committed.FreshStart
 
 	Owner      *ownership.Owner
 	Outboxes   *outbox.Set

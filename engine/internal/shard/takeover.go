@@ -148,7 +148,7 @@ func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error
 		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
 	}
 	if s.Index == 0 {
-		if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
+		if err := s.Log.PrepareOutboxes(ctx, s.Last, found, s.FreshStart); err != nil {
 			return err
 		}
 	}
