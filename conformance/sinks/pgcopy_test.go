@@ -65,16 +65,16 @@ func sqlEarlierResults[S sqlServer](t *testing.T, db S) {
 	plan := func(table, source, key string) subject {
 		return newSubject(t, verbOf(db), emails, source, fmt.Sprintf("%s%s: {url: %q, table: %s, create: true}", key, verbOf(db), db.URL(), table))
 	}
-	findsEarlierResults(t, plan("e", "", ""), func() { db.Must("TRUNCATE e") })
-	findsEarlierResults(t, plan("t", "table: id", ""), func() { db.Must("DELETE FROM t") })
+	findsEarlierResults(t, plan("e", "", ""), false, func() { db.Must("TRUNCATE e") })
+	findsEarlierResults(t, plan("t", "table: id", ""), true, func() { db.Must("DELETE FROM t") })
 	if plan("u", "", "key: id, ").plan.Outbox.EarlierResults != nil {
 		t.Error("a stream that replaces its rows by key is asked for earlier results")
 	}
 }
 
 // A fresh start appended all rows to the table a second time, or kept the keys that had been deleted meanwhile. empty
-// deletes the table's rows.
-func findsEarlierResults(t *testing.T, s subject, empty func()) {
+// deletes the table's rows. ofOthers is set if the rows of another pipeline count too.
+func findsEarlierResults(t *testing.T, s subject, ofOthers bool, empty func()) {
 	expect := func(pipeline string, found bool) {
 		t.Helper()
 		target, _, err := s.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: pipeline})
@@ -87,7 +87,7 @@ func findsEarlierResults(t *testing.T, s subject, empty func()) {
 		t.Fatal(err)
 	}
 	expect("test", true)
-	expect("other", false)
+	expect("other", ofOthers)
 	empty()
 	expect("test", false)
 }

@@ -81,14 +81,14 @@ func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.De
 	return f, err
 }
 
-// earlierResults implements connectors.OutboxPlan.EarlierResults.
+// earlierResults implements connectors.OutboxPlan.EarlierResults. Only a stream can share its target with other writers.
 func (t *target) earlierResults(ctx context.Context, env connectors.Env) (target, remedy string, _ error) {
 	err := t.visit(ctx, env, func(_ *session, loaded *catalog.Table) error {
 		isOwn := func(property string) bool {
 			at, ok := positionIn(loaded, property)
 			return ok && at.Pipeline == env.Pipeline
 		}
-		if loaded == nil || !slices.ContainsFunc(positionProperties(loaded), isOwn) {
+		if loaded == nil || t.mode == appendMode && !slices.ContainsFunc(positionProperties(loaded), isOwn) {
 			return nil
 		}
 		if current := loaded.Current(); current != nil && current.Summary["total-records"] != "0" {

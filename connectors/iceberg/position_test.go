@@ -120,7 +120,7 @@ func TestEarlierResultsOfAMirror(t *testing.T) {
 	want("test", "")
 	r.send(`{"n":1}`)
 	want("test", "table web.t")
-	want("other", "")
+	want("renamed", "table web.t")
 	r.send(`-{"n":1}`)
 	want("test", "")
 }

@@ -26,12 +26,12 @@ func (t target) verify(ctx context.Context, env connectors.Env, d connectors.Del
 	return f, err
 }
 
-// earlierResults implements connectors.OutboxPlan.EarlierResults. The pipeline's marker shows that it has written to the
-// table, which may have been emptied since.
+// earlierResults implements connectors.OutboxPlan.EarlierResults. The copy of a table must have no other rows, so any
+// row counts. A stream can share its target, so rows count only if the pipeline's marker shows that it has written there.
 func (t target) earlierResults(ctx context.Context, env connectors.Env) (target, remedy string, _ error) {
 	err := t.borrow(ctx, env, func(conn Conn) error {
 		m, err := t.db.Survey(ctx, env, conn, connectors.Delivered{Inherits: true})
-		if err != nil || !m.Marked || m.Absent || m.Replaced {
+		if err != nil || m.Absent || !t.Rows.Changes && (!m.Marked || m.Replaced) {
 			return err
 		}
 		hasRows, err := t.db.HasRows(ctx, env, conn)
