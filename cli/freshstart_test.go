@@ -29,6 +29,22 @@ sinks: {rows: {from: in, topic: rows}, table: {from: counts, topic: %[1]s-counts
 	run("p").want(t, 0, "1 row in")
 }
 
+// A renamed pipeline left the keys that its table no longer had in the table's topic.
+func TestAFreshStartRefusesATablesTopicWithAnyRows(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	run := func(pipeline string, flags ...string) outcome {
+		return millrace(t, "", append([]string{"run", file(t, "p.yaml", fmt.Sprintf(`pipeline: %s
+sources: {in: {file: %q, schema: {n: int64}}}
+operators: {counts: {from: in, aggregate: {by: n, compute: {c: count()}}}}
+sinks: {table: {from: counts, topic: counts}}
+`, pipeline, file(t, "in.jsonl", `{"n":1}`+"\n"))), "-b", addr, "--admin-listen", "none"}, flags...)...)
+	}
+	run("p").want(t, 0, "1 row in")
+	run("renamed").want(t, 1, "nothing would delete its outdated rows", "--drop-state table")
+	run("renamed", "--drop-state", "table").want(t, 0, "1 row in")
+}
+
 // A second run without --data added a second file with the same rows.
 func TestAFreshStartRefusesAFolderWithResults(t *testing.T) {
 	t.Parallel()

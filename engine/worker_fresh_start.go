@@ -89,8 +89,7 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (targ
 		return sink.EarlierResults()
 	}
 	if n.Sink.Outbox != nil {
-		target, remedy, err := outbox.EarlierResults(ctx, n, s.Connector(n))
-		return target, remedy + ", or write elsewhere", err // the outbox cannot offer that, since its rows wait for one target
+		return outbox.EarlierResults(ctx, n, s.Connector(n))
 	}
 	// Without transactions, records can also be those of a first epoch that failed.
 	if n.Sink.Log == nil || s.Plan.TemporaryLog || w.options.AtLeastOnce {
@@ -109,8 +108,12 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (targ
 			}
 		}
 	}
+	writer := s.Plan.Graph.Name
+	if n.Table != nil && n.Sink.Topic != "" { // several pipelines can share a stream's topic, but a table's has only its rows
+		writer = overview.AnyWriter
+	}
 	for _, topic := range topics {
-		if found, err := overview.HasResultsOf(ctx, s.Client, topic, s.Plan.Graph.Name, max(s.Plan.Graph.Options.Workers, 1)); found || err != nil {
+		if found, err := overview.HasResultsOf(ctx, s.Client, topic, writer, max(s.Plan.Graph.Options.Workers, 1)); found || err != nil {
 			return "topic " + topic, "run `millrace topic delete " + topic + "`, or write to another topic", err
 		}
 	}

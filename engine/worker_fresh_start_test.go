@@ -75,7 +75,7 @@ func TestAFreshStartInAnOutageAsksBeforeItDelivers(t *testing.T) {
 		left   []string
 		want   []int
 	}{
-		"rows are deleted": {words: []string{found, "delete its rows, or append all the same with --drop-state o"}, want: []int{1, 2, 3}},
+		"rows are deleted": {words: []string{found, "delete its rows, or write elsewhere, or append all the same with --drop-state o"}, want: []int{1, 2, 3}},
 		"rows are kept":    {words: []string{found}, remedy: dropsSink, left: []string{"9"}, want: []int{9, 1, 2, 3}},
 		"access is denied": {later: new(errors.New("denied")), words: []string{"denied", "--drop-state o"}, remedy: dropsSink, want: []int{1, 2, 3}},
 	} {
@@ -101,6 +101,23 @@ func TestAFreshStartInAnOutageAsksBeforeItDelivers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Rows that waited for a refused target could only be discarded, and not be sent to another one.
+func TestRowsThatWaitForARefusedTargetGoToAnother(t *testing.T) {
+	inAskedSite(t, func(t *testing.T, s *site, r *askedRemote) {
+		r.setRows("9")
+		r.fault.Store(&errDown)
+		w := s.start(remoteFile(""), Options{})
+		s.add(1, 2)
+		s.awaitBacklog(w, 2)
+		r.fault.Store(nil)
+		s.expectFailure(w, "or write elsewhere")
+		s.expectFailure(s.start(remoteFile("target: other"), Options{}), "has the results of an earlier run")
+		r.setRows() // all targets of the mock have the same rows
+		s.start(remoteFile("target: third"), Options{})
+		s.expectRows(r.remote, 1, 2)
+	})
 }
 
 // Neither another writer, another sink of the same target nor the next run takes the first delivery for earlier results.

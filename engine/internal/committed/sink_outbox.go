@@ -231,6 +231,14 @@ func (o *Outbox) IsIn(t *client.Topic) bool {
 	return len(t.Partitions) >= len(o.Partitions) && (o.TopicID == "" || t.ID == [16]byte{} || o.TopicID == hex.EncodeToString(t.ID[:]))
 }
 
+// Redirected returns the outbox with the sink's present target if it is unchecked, since it has then sent no row yet.
+func (o Outbox) Redirected(sink *dsl.Node) Outbox {
+	if o.Unchecked {
+		o.Shape.Target = ShapeOf(sink).Target
+	}
+	return o
+}
+
 // PrepareOutboxes makes the next epoch record the outboxes of the present pipeline. An outbox that is new, has another
 // shape or has lost records begins a new UID at its topic's end. The caller has made sure that the waiting rows may be
 // discarded.
@@ -242,6 +250,9 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 		keepRows, restarts := found.restarts[as]
 		if restarts {
 			box, last.mustCommit = box.restarted(), true
+		}
+		if moved := box.Redirected(n); moved.Shape != box.Shape {
+			box, last.mustCommit = moved, true
 		}
 		if !known || box.Shape != ShapeOf(n) || found.OutboxLosses[as] != "" || restarts && !keepRows {
 			earlier := box

@@ -32,7 +32,7 @@ func EarlierResults(ctx context.Context, sink *dsl.Node, env connectors.Env) (ta
 	defer cancel()
 	target, remedy, err = sink.Sink.Outbox.EarlierResults(ctx, env)
 	if err == nil {
-		return target, remedy, nil
+		return target, remedy + ", or write elsewhere", nil
 	}
 	if transient(err) || ctx.Err() != nil {
 		return "", "", connectors.Transient(err)

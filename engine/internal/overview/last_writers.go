@@ -14,6 +14,9 @@ import (
 	logrecord "github.com/millrace/millrace/log/record"
 )
 
+// AnyWriter stands in the place of a pipeline's name for every producer.
+const AnyWriter = ""
+
 // HasResultsOf reports whether a pipeline has committed any of the last batches of a topic. It knows them by their
 // watermark header, or by the producer ID of one of the pipeline's shards, which outlives the pipeline's deletion. It
 // finds none in a topic that is missing, or that ACLs hide.
@@ -62,17 +65,20 @@ func hasResultsOf(ctx context.Context, c *client.Client, topic, pipeline string,
 			open--
 		}
 	}
-	if len(producers) == 0 {
+	if len(producers) == 0 || pipeline == AnyWriter {
 		return false, nil
 	}
 	return isAnyShard(ctx, c, producers, pipeline, shards)
 }
 
-// namesWriter reports whether a watermark header in the batches names the pipeline.
+// namesWriter reports whether a watermark header in the batches names the pipeline. Any record names AnyWriter.
 func namesWriter(batches client.Fetched, pipeline string) bool {
 	batches.From = 0 // the header is on the first record of a batch
 	var records client.Records
 	for records.Reset(&batches); records.Next(); {
+		if pipeline == AnyWriter {
+			return true
+		}
 		for all := records.Headers(); all.Next(); {
 			if string(all.Key) != sinkwatermark.Header {
 				continue

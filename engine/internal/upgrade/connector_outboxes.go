@@ -34,7 +34,7 @@ func (p *planner) planOutboxes() (all []OperatorState) {
 		case p.OutboxLosses[as] != "":
 			s.Reason, s.Remedy = p.OutboxLosses[as], ""
 		case n != nil:
-			s.Reason = box.Shape.Change(committed.ShapeOf(n))
+			s.Reason = box.Redirected(n).Shape.Change(committed.ShapeOf(n))
 		case p.last.Names.Owners(dsl.Sink)[as] != "":
 			s.Reason = "its target has changed"
 		default:
