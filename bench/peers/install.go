@@ -2,12 +2,12 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/millrace/millrace/bench/internal/peerkit"
 )
 
 // The sides.
@@ -31,11 +31,8 @@ const (
 	twoProcessors = "two"
 )
 
-// Python packages are pinned here, all others in the files of sides.
-const (
-	duckdbVersion  = "2.0.1"
-	tpchgenVersion = "4.0.0"
-)
+// This Python package is pinned here, DuckDB in peerkit, and all others in the files of sides.
+const tpchgenVersion = "4.0.0"
 
 // titles names the sides in the report.
 var titles = map[string]string{
@@ -89,9 +86,7 @@ var kits = map[string]kit{
 	streams: javaKit("kafka", "Broker.java", "Streams.java", "Checkout.java"),
 	kafka:   javaKit("kafka", "Broker.java", "Streams.java", "Checkout.java"),
 	mirror:  javaKit("mirror", "Mirror.java"),
-	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
-		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion, "duckdb-cli==" + duckdbVersion},
-	}},
+	duckdb:  {"duckdb", []string{"duck.py"}, []string{"python3"}, peerkit.DuckDBSteps},
 	dbsp: {"circuits", []string{"Cargo.toml", "circuits.rs"}, []string{"cargo", "cc"}, [][]string{
 		{"cargo", "build", "--release", "--target-dir", cargoTarget},
 	}},
@@ -113,7 +108,7 @@ func (k kit) check(side string) error {
 
 // install fills the kit's directory, unless it is current, and returns its path.
 func (k kit) install(ctx context.Context, cache string) (string, error) {
-	contents, digest := map[string][]byte{}, sha256.New()
+	contents := map[string][]byte{}
 	for _, name := range k.files {
 		text, err := fs.ReadFile(files, "sides/"+name)
 		if err != nil {
@@ -121,39 +116,8 @@ func (k kit) install(ctx context.Context, cache string) (string, error) {
 		}
 		contents[name] = text
 	}
-	fmt.Fprint(digest, contents, k.steps)
 	dir := filepath.Join(cache, k.name)
-	done := filepath.Join(dir, fmt.Sprintf("installed-%.8x", digest.Sum(nil)))
-	if _, err := os.Stat(done); err == nil {
-		return dir, nil
-	}
-	fmt.Fprintln(os.Stderr, "installing", dir)
-	if err := os.RemoveAll(dir); err != nil {
-		return "", err
-	}
-	if err := writeFiles(dir, contents); err != nil {
-		return "", err
-	}
-	for _, step := range k.steps {
-		cmd := exec.CommandContext(ctx, step[0], step[1:]...)
-		cmd.Dir = dir
-		cmd.Stdout = os.Stderr
-		cmd.Stderr = os.Stderr
-		if err := cmd.Run(); err != nil {
-			return "", fmt.Errorf("install %s: %s: %w", dir, step[0], err)
-		}
-	}
-	return dir, os.WriteFile(done, nil, 0o644)
+	return dir, peerkit.Install(ctx, dir, contents, k.steps)
 }
 
-func writeFiles(dir string, contents map[string][]byte) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	for name, text := range contents {
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+var writeFiles = peerkit.WriteFiles

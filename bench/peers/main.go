@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/ballast"
+	"github.com/millrace/millrace/bench/internal/peerkit"
 )
 
 // options are the flags.
@@ -60,7 +61,6 @@ func main() {
 
 func drive() error {
 	var o options
-	cache, _ := os.UserCacheDir() // else the working directory
 	o.parts.flag("parts", []string{steadyPart, linkPart, enginesPart, workersPart, servicePart, nexmarkPart, processorsPart, logPart, statePart, queriesPart, tpchPart, stepsPart, importPart})
 	o.sides.flag("sides", []string{millrace, inMemory, flink, flink10, streams, duckdb, dbsp, kafka, mirror})
 	o.works.flag("works", workNames())
@@ -77,7 +77,7 @@ func drive() error {
 	flag.StringVar(&o.against, "against", "", "also run the engine of this git `revision`, in turns with today's")
 	flag.BoolVar(&o.sql, "sql", false, "also run Nexmark and TPC-H in Millrace's SQL, in turns with the verbs")
 	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
-	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars, crates and Python packages")
+	flag.StringVar(&o.cache, "cache", peerkit.Cache(), "the `directory` for jars, crates and Python packages")
 	flag.Func("cpuprofile", "write the profiles of Millrace's engine to `FILE`.WORK, and of its log to FILE.broker.WORK", func(file string) (err error) {
 		o.cpuProfile, err = filepath.Abs(file)
 		return err

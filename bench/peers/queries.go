@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/bench/internal/peerkit"
 )
 
 const (
@@ -163,11 +165,9 @@ func (l *lab) duckdbCopy(dir, query, to string) *exec.Cmd {
 	return l.duckdbRun(dir, fmt.Sprintf("COPY (%s) TO '%s'", query, to))
 }
 
-// duckdbRun uses DuckDB's own command line, since Python takes longer to start.
 func (l *lab) duckdbRun(dir, sql string) *exec.Cmd {
-	exe, err := filepath.Abs(filepath.Join(l.kits[duckdb], "duckdb_cli", "duckdb"))
-	cmd := exec.Command(exe, "-init", os.DevNull, "-c", fmt.Sprintf("SET threads = %d; %s", runtime.GOMAXPROCS(0), sql))
-	cmd.Dir, cmd.Err = dir, err
+	cmd := peerkit.DuckDB(l.kits[duckdb], runtime.GOMAXPROCS(0), sql)
+	cmd.Dir = dir
 	return cmd
 }
 
