@@ -188,7 +188,7 @@ func (c *checker) compareExact(op cmpOp, l, r node, at span) node {
 	}
 	power := columnar.PowersOfTen[b-a]
 	kern := fn2[int64, int64, uint8](func(x, y int64) (uint8, error) { return uint8(b2i(holds(op, saturated(x, power), y))), nil })
-	return newApply(typ{kind: kBool}, kern, false, costLoop, at.from, at.to, l, r)
+	return newApply(typ{kind: kBool}, ordering{kern, op}, false, costLoop, at.from, at.to, l, r)
 }
 
 // unitsConst rewrites a comparison of scale a with a constant of scale b as one with units of scale

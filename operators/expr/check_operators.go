@@ -264,7 +264,7 @@ func (c *checker) compareText(op cmpOp, l, r node, at span) node {
 	if want, ok := constOf(r); ok && op <= cmpNe {
 		return newEqualText(l, want.s, op == cmpNe, at.from, at.to)
 	}
-	return newApply(typ{kind: kBool}, compareCells[string](op), false, costCall, at.from, at.to, l, r)
+	return newApply(typ{kind: kBool}, ordering{compareCells[string](op), op}, false, costCall, at.from, at.to, l, r)
 }
 
 func compareCells[T uint8 | string](op cmpOp) kernel {
@@ -288,7 +288,7 @@ func (c *checker) compareMixed(op cmpOp, l, r node, at span) node {
 		return newCompare[float64](op, newToFloat(l), r, at.from, at.to)
 	}
 	kern := fn2[int64, float64, uint8](func(i int64, f float64) (uint8, error) { return uint8(b2i(compareMixed(op, i, f))), nil })
-	return newApply(typ{kind: kBool}, kern, false, costCall, at.from, at.to, l, r)
+	return newApply(typ{kind: kBool}, ordering{kern, op}, false, costCall, at.from, at.to, l, r)
 }
 
 var arithOps = map[string]arithOp{"+": opAdd, "-": opSub, "*": opMul, "/": opDiv}

@@ -79,14 +79,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	if opts.MaxWork > 0 || info.opaque && !vectorized(root) {
 		prog.mode = Rows
 	}
-	seen := make([]bool, len(schema.Columns))
-	columnsRead(root, seen)
-	for i, read := range seen {
-		if read {
-			prog.reads = append(prog.reads, i)
-			prog.columns = append(prog.columns, schema.Columns[i].Name)
-		}
-	}
+	prog.findColumns()
 	unit := finestUnit(schema, prog.reads)
 	prog.typ = shapeOf(root).columnType(unit)
 	if isObject {

@@ -39,7 +39,7 @@
 //   - Registered Go functions: own*.go.
 //   - Lists, objects, maps and JSON: nested*.go, list_column.go, map.go, presence.go, undeclared.go, json_*.go.
 //   - Closures over lists, and the limits on their work: closure*.go, attempt.go, meter.go.
-//   - Judging a condition without a whole row, or as the clock advances: foresee.go, terms.go, clock*.go.
+//   - Judging a condition without a whole row, or as the clock advances: foresee.go, terms.go, overlap.go, clock*.go.
 //   - Errors and hints: errors.go, wording.go, suggest.go, sqlhints.go, secret.go.
 //
 // # Terms

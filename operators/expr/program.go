@@ -61,3 +61,15 @@ func (p *Program) Mode() Mode { return p.mode }
 
 // MayFail reports whether Run or Filter can report row errors.
 func (p *Program) MayFail() bool { return p.mayFail }
+
+// findColumns sets p.reads and p.columns from p.root.
+func (p *Program) findColumns() {
+	seen := make([]bool, len(p.schema.Columns))
+	columnsRead(p.root, seen)
+	for i, read := range seen {
+		if read {
+			p.reads = append(p.reads, i)
+			p.columns = append(p.columns, p.schema.Columns[i].Name)
+		}
+	}
+}

@@ -14,9 +14,10 @@ import (
 
 // The bytes of memory that a hashJoin needs for each row, besides its values.
 const (
-	indexRowBytes = 32 // for a row of the build side
-	keyRowBytes   = 32 // in addition, if keys are encoded
-	idRowBytes    = 64 // for a row of a side whose row IDs are read
+	indexRowBytes = 32              // for a row of the build side
+	keyRowBytes   = 32              // in addition, if keys are encoded
+	rangeRowBytes = rangeBytes + 24 // in addition, if it may need buildRanges
+	idRowBytes    = 64              // for a row of a side whose row IDs are read
 )
 
 // boundedJoin runs a regular join whose inputs end, and never retract a row.
@@ -133,7 +134,11 @@ func (j *boundedJoin) buildBytes(input int) int64 {
 
 // scanBytes returns the memory that a hashJoin of the rows so far would take.
 func (j *boundedJoin) scanBytes() int64 {
-	bytes := j.buildBytes(j.buildSide())
+	build := j.buildSide()
+	bytes := j.buildBytes(build)
+	if j.overlaps[1-build] != nil {
+		bytes += j.blocks[build].Rows * rangeRowBytes
+	}
 	for input, side := range j.sides {
 		if side.readsID {
 			bytes += j.blocks[input].Rows * idRowBytes

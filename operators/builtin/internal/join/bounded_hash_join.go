@@ -18,8 +18,9 @@ type hashJoin struct {
 	hasMatch [2][]bool      // by input and row
 	ids      [2]scanIDs
 	index    *hashIndex
-	first    []int32    // by probing row: its first match
-	pending  [2][]int32 // by input: the row numbers of the pairs, or unmatched rows, that flush has yet to pass on
+	ranges   *buildRanges // nil unless they spare the join some pairs
+	first    []int32      // by probing row: its first match
+	pending  [2][]int32   // by input: the row numbers of the pairs, or unmatched rows, that flush has yet to pass on
 
 	checker    checker
 	candidates *resultBuilder // nil without a condition
@@ -47,6 +48,9 @@ func (h *hashJoin) run(blocks *[2]blockList) error {
 		return err
 	}
 	h.buildIndex()
+	if err := h.buildRanges(); err != nil {
+		return err
+	}
 	for block := range blocks[probe].End {
 		if err := h.load(&blocks[probe], block, block+1); err != nil {
 			return err
@@ -113,10 +117,19 @@ func (h *hashJoin) probe() error {
 		h.markLeft()
 		return nil
 	}
+	if h.ranges != nil {
+		if err := h.ranges.probing.Of(h.asPairs(1 - h.build)); err != nil {
+			return err
+		}
+	}
 	built, probing := &h.pending[h.build], &h.pending[1-h.build]
 	oneIsEnough := h.existence && !h.checksAllPairs()
 	for i, row := range h.first {
-		for ; row != noRow; row = h.index.next[row] {
+		next := h.index.next
+		if h.ranges != nil && row != noRow {
+			row, next = h.ranges.narrow(i, row, next, oneIsEnough)
+		}
+		for ; row != noRow; row = next[row] {
 			if oneIsEnough && h.build == 1 && h.hasMatch[0][i] {
 				break
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -14,6 +15,8 @@ type boundedShape struct {
 	pairs  *pairShape // pairs.schema can end with sideColumn, for which pairs.from has no entry
 	wanted []bool     // by column of pairs.schema; a column that is not wanted is emitted as null
 	where  *condition
+	// overlaps has the ranges in where, by probing input.
+	overlaps [2]*expr.Overlap
 
 	existence bool
 	matched   bool // keep: matched
@@ -55,7 +58,7 @@ func addFinal(plan *operators.Plan, in operators.PlanInput, on [2]verb.Key, iden
 				side.key = append(side.key, schema.Index(name))
 			}
 		}
-		s.sides[input] = side
+		s.sides[input], s.overlaps[input] = side, where.overlap(input)
 	}
 	plan.Final = s.final
 	return nil

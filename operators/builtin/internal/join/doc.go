@@ -21,7 +21,7 @@
 // # Files
 //
 //	join.go            the YAML keys, the choice of algorithm, the output columns, the plan of an interval join
-//	join_*.go          what several algorithms use: `where`, numeric types in `on`, bursts, reading state
+//	join_*.go          what several algorithms use: `where` and its ranges, numeric types in `on`, bursts, reading state
 //	interval*.go       intervalJoin
 //	stream_table_*.go  temporalJoin, commitJoin and lookupJoin, and the matcher that they share
 //	tables*.go         tablesJoin and existenceJoin

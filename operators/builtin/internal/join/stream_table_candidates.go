@@ -41,6 +41,9 @@ func (j *matcher) useCandidates(keep string, where *condition) {
 	if j.index == nil {
 		return
 	}
+	if overlap := where.overlap(j.stream); overlap != nil {
+		j.index.Shortlist = newTableRanges(j.index, where, j.stream, overlap)
+	}
 	for i, column := range j.schema.Columns {
 		if k := column.Type.Kind; k == columnar.String || k == columnar.Bytes || column.Type.Nested() {
 			c.variable = append(c.variable, i)

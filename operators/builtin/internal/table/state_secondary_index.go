@@ -20,6 +20,9 @@ import (
 //  2. The counts are right between epochs, when no count is 0. They are taken from the undo logs, so
 //     it does not matter how a version came or went.
 type Index struct {
+	// Shortlist, if it is set before Open, spares Each the entries that cannot match.
+	Shortlist Shortlist
+
 	rows     *Latest
 	versions *Versioned // nil for a Latest
 	entries  *statestore.Tables
@@ -28,6 +31,7 @@ type Index struct {
 	fields             Fields
 
 	keys, values Encoded
+	others       Encoded // of the columns rest
 	batch        columnar.Batch
 	pending      statekey.Builder // entries to upsert
 	deltas       []int64          // parallel to pending: the change of each entry's count
@@ -38,6 +42,22 @@ type Index struct {
 	times        []int64 // parallel to nominated: the time of the lookup
 	owners       []int32 // parallel to nominated: the row of the batch that is looked up
 	stored, data []byte
+}
+
+// Shortlist knows more about the rows that a lookup wants than their indexed values. The slices that its methods get
+// are valid during the call.
+type Shortlist interface {
+	Open(v *statestore.View)
+	// Added gets each version that may have been stored, before the next lookup. rest is like a match of Index.Each.
+	Added(indexed, key, rest []byte) error
+	// Removed is called for each version that an epoch has removed.
+	Removed()
+	// Begin precedes the calls of Keys for the rows of b.
+	Begin(b *columnar.Batch) error
+	// Keys returns, ascending, the table's keys that can match a row. If ok is false, all with the indexed values can.
+	Keys(row int32, indexed []byte) (keys [][]byte, ok bool)
+	// Scanned gets the number of those keys. If it returns true, Begin is called again.
+	Scanned(keys int) bool
 }
 
 // indexSpace is the state space of an Index. The lower spaces belong to the table and its join.
@@ -63,6 +83,9 @@ func (p *Versioned) Index(key, indexed []int) *Index {
 
 // Open opens the index.
 func (x *Index) Open(v *statestore.View) (err error) {
+	if x.Shortlist != nil {
+		x.Shortlist.Open(v)
+	}
 	x.entries, err = v.Paged(indexSpace, statestore.Layout{Words: 1})
 	return err
 }
@@ -80,10 +103,20 @@ func (x *Index) Apply(b *columnar.Batch, apply func(*columnar.Batch) error) erro
 		return x.Refresh()
 	}
 	x.values.Of(b, x.indexed)
+	if x.Shortlist != nil {
+		x.others.Of(b, x.rest)
+	}
 	x.pending.Reset()
 	for i := range b.Selected() {
-		if b.Back == nil || !b.Back[i] {
-			x.pending.Add(keys.Partition[i], x.values.Key(i), keys.Key(i))
+		if b.Back != nil && b.Back[i] {
+			continue
+		}
+		x.pending.Add(keys.Partition[i], x.values.Key(i), keys.Key(i))
+		if x.Shortlist == nil {
+			continue
+		}
+		if err := x.Shortlist.Added(x.values.Key(i), keys.Key(i), x.others.Key(i)); err != nil {
+			return err
 		}
 	}
 	_, err := x.pending.Upsert(x.entries.At(0))
@@ -92,8 +125,58 @@ func (x *Index) Apply(b *columnar.Batch, apply func(*columnar.Batch) error) erro
 
 // Refresh indexes all rows that the epoch has stored. Call it after a snapshot has taken effect.
 func (x *Index) Refresh() error {
-	_, err := x.upsertChanged()
-	return err
+	if _, err := x.upsertChanged(); err != nil || x.Shortlist == nil {
+		return err
+	}
+	return x.eachTable(func(t *statestore.Table, skip int) error {
+		_, x.changed = t.Changed(x.changed[:0])
+		for _, c := range x.changed {
+			if !c.IsLive {
+				continue
+			}
+			if err := x.visit(t, c.Is, skip, x.Shortlist.Added); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Len returns about the number of entries.
+func (x *Index) Len() int { return x.entries.At(0).Estimate() }
+
+// EachVersion calls fn, like Shortlist.Added, with each stored version.
+func (x *Index) EachVersion(fn func(indexed, key, rest []byte) error) error {
+	return x.eachTable(func(t *statestore.Table, skip int) error {
+		return EachPage(t, AllKeys, func(page *statestore.Table, slots []statestore.Slot) error {
+			for _, s := range slots {
+				if err := x.visit(page, s, skip, fn); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// eachTable calls fn with the tables that hold versions: the rows of a Latest, and the pending changes, whose keys have
+// a prefix of skip bytes. Both have the kind in their first word and the values in their first blob.
+func (x *Index) eachTable(fn func(t *statestore.Table, skip int) error) error {
+	if err := fn(x.rows.state.At(0), 0); err != nil || x.versions == nil {
+		return err
+	}
+	return fn(x.versions.state.At(0), changeOrder)
+}
+
+// visit calls fn with the version in a slot, unless that is a delete.
+func (x *Index) visit(t *statestore.Table, s statestore.Slot, skip int, fn func(indexed, key, rest []byte) error) error {
+	if t.Words()[s] != holdsRow {
+		return nil
+	}
+	x.stored = t.Key(x.stored[:0], s)
+	indexed := len(x.split(x.stored[skip:], t.Blob(s, 0)))
+	x.data = x.fields.Append(x.data, x.rest)
+	return fn(x.data[:indexed], x.stored[skip:], x.data[indexed:])
 }
 
 // Flush updates the entries' counts, and removes the entries whose count is 0. Call it at the end of each epoch, after
@@ -106,6 +189,9 @@ func (x *Index) Flush() error {
 	entries := x.entries.At(0)
 	for i, s := range slots {
 		entries.Words()[s] += uint64(x.deltas[i])
+		if x.Shortlist != nil && x.deltas[i] < 0 {
+			x.Shortlist.Removed()
+		}
 	}
 	_, x.changed = entries.Changed(x.changed[:0])
 	for _, c := range x.changed {
@@ -122,16 +208,14 @@ func (x *Index) Flush() error {
 func (x *Index) upsertChanged() ([]statestore.Slot, error) {
 	x.pending.Reset()
 	x.deltas = x.deltas[:0]
-	x.listChanged(x.rows.state.At(0), 0)
-	if x.versions != nil {
-		x.listChanged(x.versions.state.At(0), changeOrder)
-	}
+	_ = x.eachTable(func(t *statestore.Table, skip int) error {
+		x.listChanged(t, skip)
+		return nil
+	})
 	return x.pending.Upsert(x.entries.At(0))
 }
 
-// listChanged adds to x.pending the entries for the versions that the epoch has changed in t. t holds either the rows
-// of a Latest or pending changes, whose keys have a prefix of skip bytes. Both have the kind in their first word and
-// the values in their first blob.
+// listChanged adds to x.pending the entries for the versions that the epoch has changed in t; see eachTable.
 func (x *Index) listChanged(t *statestore.Table, skip int) {
 	var was *statestore.Table
 	was, x.changed = t.Changed(x.changed[:0])
@@ -165,22 +249,49 @@ func (x *Index) split(key, values []byte) []byte {
 func (x *Index) Each(b *columnar.Batch, on []int, fn func(row int32, match []byte) error) error {
 	x.values.Of(b, on)
 	x.resetNominated()
+	begin := x.Shortlist != nil
 	for i := range b.Selected() {
-		partition, values := b.Keys.Partition[i], x.values.Key(i)
-		err := x.reader.Each(x.entries.At(0), partition, values, 0, func(entry []byte, _ *statestore.Table, _ statestore.Slot) error {
-			x.nominated.Add(partition, entry[len(values):], nil)
-			x.owners = append(x.owners, i)
-			if x.versions != nil {
-				x.times = append(x.times, b.EventTime[i])
+		if begin {
+			if err := x.Shortlist.Begin(b); err != nil {
+				return err
 			}
-			if len(x.owners) < pageRows {
-				return nil
-			}
-			return x.resolve(fn)
-		})
+		}
+		scanned, err := x.nominateFor(b, i, fn)
 		if err != nil {
 			return err
 		}
+		begin = x.Shortlist != nil && x.Shortlist.Scanned(scanned)
+	}
+	return x.resolve(fn)
+}
+
+// nominateFor nominates the keys that can match a row of b. It returns the number of entries that it has read.
+func (x *Index) nominateFor(b *columnar.Batch, i int32, fn func(row int32, match []byte) error) (scanned int, err error) {
+	values := x.values.Key(i)
+	if x.Shortlist != nil {
+		if keys, ok := x.Shortlist.Keys(i, values); ok {
+			for n := 0; n < len(keys) && err == nil; n++ {
+				err = x.nominate(b, i, keys[n], fn)
+			}
+			return 0, err
+		}
+	}
+	err = x.reader.Each(x.entries.At(0), b.Keys.Partition[i], values, 0, func(entry []byte, _ *statestore.Table, _ statestore.Slot) error {
+		scanned++
+		return x.nominate(b, i, entry[len(values):], fn)
+	})
+	return scanned, err
+}
+
+// nominate adds a key for a row of b, and resolves the keys once they fill a page.
+func (x *Index) nominate(b *columnar.Batch, i int32, key []byte, fn func(row int32, match []byte) error) error {
+	x.nominated.Add(b.Keys.Partition[i], key, nil)
+	x.owners = append(x.owners, i)
+	if x.versions != nil {
+		x.times = append(x.times, b.EventTime[i])
+	}
+	if len(x.owners) < pageRows {
+		return nil
 	}
 	return x.resolve(fn)
 }
