@@ -119,9 +119,7 @@ func TestJoinSearchesRangesOfAChangingTable(t *testing.T) {
 func TestBoundedJoinSearchesRanges(t *testing.T) {
 	c := operatortest.Case{Spec: joinSpec, Tables: []*operators.Table{nil, nil}, Config: operatortest.Config{"regular": true}}
 	compareWithAllPairs(t, c, func(c operatortest.Case, rng *rand.Rand, out *orderedOutput) {
-		r := newTableRig(t, c, rigUnlimited)
-		r.plan.Final(r.plan, []string{"k", "id", "v", "r_k", "r_id", "r_v"})
-		r.open()
+		r := newTableRig(t, withFinalPlan(c, "row_id"), rigUnlimited)
 		for input := range 2 {
 			r.send(input, 0, randomRanges(rng, 50+rng.IntN(200), 0))
 		}

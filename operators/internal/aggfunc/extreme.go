@@ -40,6 +40,8 @@ func planExtreme(name string, arg columnar.Type, flip uint64) (*Plan, error) {
 		f.New = func(p Location) Accumulator { return extreme{tally{p.Word}, p.Word + 1, flip} }
 	}
 	f.OverTable = planTableExtreme(f.Result, columnar.Invalid, flip == 0)
+	// Under Final no row is retracted, so the other values are not needed.
+	f.OverTable.Final = &Plan{Result: f.Result, Words: f.Words, Blobs: f.Blobs, New: f.New, Retractable: true}
 	return f, nil
 }
 

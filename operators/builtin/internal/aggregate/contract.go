@@ -31,6 +31,9 @@ var (
 	_ operator.Retractor     = (*over)(nil)
 	_ operator.Silencer      = (*over)(nil)
 
+	_ operators.EpochFlusher = (*finalOver)(nil)
+	_ operators.TableScanner = (*finalOver)(nil)
+
 	_ operators.EpochFlusher     = (*totals)(nil)
 	_ operators.Forecaster       = (*totals)(nil)
 	_ operators.KeyReader        = (*totals)(nil)

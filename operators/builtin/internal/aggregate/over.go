@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -22,7 +24,7 @@ const (
 
 // over runs the verb over. Process only counts the copies of each row in state; see over_rows.go. FlushEpoch recomputes
 // the partitions that have changed, and emits the results that differ from the stored results. A partition is here the
-// rows with one value of `by`, as in SQL's PARTITION BY.
+// rows with one value of `by`, as in SQL's PARTITION BY. If it can, it recomputes only a part; see overNearby.
 //
 // One row can change the results of all other rows, so emitting a partition can take several epochs.
 //
@@ -37,12 +39,14 @@ type over struct {
 	validators validators
 	columns    []int // the indexes of all input columns
 	silent     bool
+	skipsIDs   bool // nothing reads the ID, so it is null
 
 	view    *statestore.View
 	rows    *statestore.Tables
 	pending *statestore.Tables // by -> 1 if this epoch has changed its input, else 0
 	traces  table.Traces
 
+	nearby  overNearby
 	loaded  overRows
 	results *overResults
 	memory  overMemory
@@ -60,6 +64,7 @@ type over struct {
 func newOver(p *overPlan) *over {
 	o := &over{overPlan: p, eval: verb.NewEvaluator(p.programs()), validators: p.compute.validators(), columns: verb.AllColumns(p.input), out: table.NewChanges(p.output)}
 	o.results = newOverResults(p, &o.memory)
+	o.nearby = overNearby{reach: p.reach(), sorter: p.order.Sorter(), orders: map[string]*rowOrder{}}
 	return o
 }
 
@@ -68,6 +73,7 @@ func (o *over) Open(ctx *operators.Context) (err error) {
 		return errors.New("over: opened without state")
 	}
 	o.view, o.memory.view = ctx.State, ctx.State
+	o.nearby.view = ctx.State
 	if o.rows, err = o.view.Paged(overRowSpace, overLayout); err != nil {
 		return err
 	}
@@ -76,16 +82,14 @@ func (o *over) Open(ctx *operators.Context) (err error) {
 }
 
 func (o *over) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	args, sel, err := o.eval.Run(b, out) // only so that a row fails now, and is not stored
-	if err != nil {
+	order, sel, err := o.accepted(b, out)
+	if err != nil || len(sel) == 0 {
 		return err
-	}
-	if sel = o.validators.run(b, args, sel, out); len(sel) == 0 {
-		return nil
 	}
 	if err := o.count(b.Select(sel)); err != nil || o.silent {
 		return err
 	}
+	o.nearby.noteChanges(b.Select(sel), order, &o.keys.Keys)
 	pending := o.pending.At(0)
 	o.slots = zeroed(o.slots, len(sel))
 	if err := pending.Upsert((*statestore.Keys)(b.Keys), sel, o.slots); err != nil {
@@ -97,7 +101,18 @@ func (o *over) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return o.traces.Add(table.ThisEpoch, b, b.Keys, sel)
 }
 
-// count adds 1 to the stored number of copies for each selected row of b, or subtracts 1 for a retraction.
+// accepted returns the rows of b for which no expression fails, and the values of `order`. It reports the other rows,
+// which must not be stored.
+func (o *over) accepted(b *columnar.Batch, out operators.Output) (order []arrow.Array, sel []int32, err error) {
+	args, sel, err := o.eval.Run(b, out)
+	if err != nil || len(sel) == 0 {
+		return nil, nil, err
+	}
+	return args[len(o.compute.programs):], o.validators.run(b, args, sel, out), nil
+}
+
+// count adds 1 to the stored number of copies for each selected row of b, or subtracts 1 for a retraction. It
+// leaves their state keys in o.keys.
 func (o *over) count(b *columnar.Batch) error {
 	o.values.Of(b, o.columns)
 	o.identities.Of(b, o.identity)
@@ -137,7 +152,7 @@ func (o *over) load(key []byte, page *statestore.Table, s statestore.Slot) error
 // withResults computes the partitions in memory, calls emit, and drops them.
 func (o *over) withResults(emit func(operators.Output) error, out operators.Output) error {
 	const keptBytes = 16 * verb.ResultBytes // the buffers of larger partitions are not kept for the next
-	if o.numbered {
+	if o.numbered && !o.skipsIDs {
 		o.loaded.number()
 	}
 	if err := o.results.compute(&o.loaded); err != nil {
@@ -158,7 +173,9 @@ func (o *over) withResults(emit func(operators.Output) error, out operators.Outp
 // decode appends a row of the output to its columns.
 func (o *over) decode(values, results []byte, id uint64, cols []*columnar.Buffer) error {
 	if o.numbered {
-		cols[len(cols)-1].AppendInt64(int64(id))
+		if !o.skipsIDs {
+			cols[len(cols)-1].AppendInt64(int64(id))
+		}
 		cols = cols[:len(cols)-1]
 	}
 	return cmp.Or(columnar.DecodeKey(values, cols[:len(o.columns)]), columnar.DecodeKey(results, cols[len(o.columns):]))
@@ -170,6 +187,9 @@ func (o *over) reportFailed(e *overEntry, results []byte, cause error, out opera
 	if err := o.decode(e.values(), results, e.id, cols); err != nil {
 		return err
 	}
+	if o.skipsIDs {
+		cols[len(cols)-1].AppendInt64(int64(table.RowHash(e.values())))
+	}
 	b := &columnar.Batch{Schema: o.output, Cols: arraysOf(cols), Rows: 1}
 	out.RowError(b, 0, failedResult(b, 0, nil, cause))
 	return nil
@@ -179,4 +199,7 @@ func (o *over) reportFailed(e *overEntry, results []byte, cause error, out opera
 func (o *over) StrayRetraction() bool { return o.loaded.StrayRetraction() }
 
 // ForgetGroups implements operator.Forgetter.
-func (o *over) ForgetGroups(pass *operator.ForgetPass) error { return table.ForgetGroups(pass, o.rows) }
+func (o *over) ForgetGroups(pass *operator.ForgetPass) error {
+	o.nearby.forgetWhile(func() bool { return true })
+	return table.ForgetGroups(pass, o.rows)
+}

@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -31,6 +32,7 @@ func (o *over) FlushEpoch(out operators.Output) error {
 		return err
 	}
 	o.step = overStep{}
+	o.nearby.forgetWhile(o.view.Pressed)
 	o.slots = pending.Slots(o.slots[:0])
 	for _, s := range o.slots {
 		if o.step.full && pending.Words()[s] == 0 {
@@ -38,8 +40,7 @@ func (o *over) FlushEpoch(out operators.Output) error {
 			continue
 		}
 		o.key = pending.Key(o.key[:0], s)
-		o.loaded.begin(pending.Partition(s), o.key)
-		err := o.reader.Each(o.rows.At(0), pending.Partition(s), o.key, 0, o.load)
+		err := o.loadPartition(pending.Partition(s), o.key)
 		if err == nil && o.loaded.full() {
 			err = o.withResults(o.emitChanges, out)
 		}
@@ -59,7 +60,7 @@ func (o *over) FlushEpoch(out operators.Output) error {
 // emitChanges emits and stores the changes of the partitions in memory.
 func (o *over) emitChanges(out operators.Output) error {
 	pending := o.pending.At(0)
-	for _, p := range o.loaded.partitions {
+	for i, p := range o.loaded.partitions {
 		o.out.Trace = o.traces.Get(table.ThisEpoch, p.statePartition, p.key)
 		finished, err := o.emitPartition(p, out)
 		if err != nil {
@@ -71,7 +72,8 @@ func (o *over) emitChanges(out operators.Output) error {
 		}
 		if !finished {
 			pending.Words()[s], o.step.unfinished = 0, true
-		} else if err := pending.Remove(s); err != nil {
+			o.nearby.forget(p.key)
+		} else if err := cmp.Or(pending.Remove(s), o.nearby.remember(&o.loaded, o.results.sortedRows, i)); err != nil {
 			return err
 		}
 	}
@@ -84,7 +86,10 @@ func (o *over) emitPartition(p overPartition, out operators.Output) (finished bo
 	finished = true
 	for from, to := p.from, 0; from < p.to; from = to {
 		to = from + 1
-		for !o.numbered && to < p.to && bytes.Equal(entries[to].identity(), entries[from].identity()) {
+		if entries[from].onlyRead {
+			continue
+		}
+		for !o.numbered && to < p.to && !entries[to].onlyRead && bytes.Equal(entries[to].identity(), entries[from].identity()) {
 			to++
 		}
 		switch e := &entries[from]; {

@@ -49,6 +49,7 @@ type overPlan struct {
 	numbered      bool  // the input has no key, so the output ends with an ID
 	identity      []int // if not numbered: the columns that tell the rows of a partition apart
 	order         *verb.Order
+	anyOrder      bool // the results do not depend on the order of a partition's rows
 	frame         frame
 	compute       *computation
 }
@@ -76,7 +77,8 @@ func planOver(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion: overVersion, StateLayout: p.layout(by),
 		Keeps: "every row, with its results", Notes: slices.Concat(p.order.Notes, p.compute.explained),
 		Warnings: p.compute.warnings, KeepsTraces: true,
-		New: func() (operators.Operator, error) { return newOver(p), nil },
+		Final: p.final,
+		New:   func() (operators.Operator, error) { return newOver(p), nil },
 	}))
 }
 
@@ -102,6 +104,13 @@ func (p *overPlan) planCalls(r *verb.Reader, by verb.Key) {
 		}
 	}
 	p.compute = c
+	p.anyOrder = len(p.order.Programs) == 0 && p.frame.from.unit != rowsUnit && p.frame.to.unit != rowsUnit && !slices.ContainsFunc(c.calls, readsOrder)
+}
+
+// readsOrder reports whether a call's result may depend on the order of the rows in its frame. The rows of a table come
+// in any order, so a built-in function that accepts them reads no order, except through positions.
+func readsOrder(k call) bool {
+	return k.plan.Positions || k.plan.Custom || !k.plan.Retractable && k.plan.OverTable == nil
 }
 
 // planKey returns the key of the result, and adds an ID to the output if that needs one.

@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -63,6 +64,7 @@ func isPositional(f *aggfunc.Function) bool {
 type positionalArgs struct {
 	x, n, otherwise int
 	counts          int // the program that is not null for the rows that match `where`
+	reach           int // of previous() and next(): how many rows away the selected row is, or anyDistance
 }
 
 // addPositional plans a call of a positional function.
@@ -158,7 +160,11 @@ func (c *computation) positionalArgs(f *aggfunc.Function, v spec.Value, parsed *
 		}
 		programs[i] = c.program(p, shown(given[param], parsed))
 	}
-	return positionalArgs{programs[0], programs[1], programs[2], programs[3]}, nil
+	args := positionalArgs{programs[0], programs[1], programs[2], programs[3], anyDistance}
+	if n, err := strconv.ParseInt(cmp.Or(given["n"], "1"), 10, 32); err == nil && args.counts < 0 {
+		args.reach = int(max(n, -n))
+	}
+	return args, nil
 }
 
 // appendPositional appends the result of a positional call for each sorted row.

@@ -17,7 +17,7 @@ func (o *over) Silence() { o.silent = true }
 // ScanTable implements operators.TableScanner.
 func (o *over) ScanTable(out operators.Output) error {
 	if o.silent {
-		return o.computeAll(out)
+		return o.computeAll(o.load, out)
 	}
 	return o.scan(table.AllKeys, out)
 }
@@ -53,11 +53,14 @@ func (o *over) scan(span statestore.Span, out operators.Output) error {
 	})
 }
 
+// overLoader copies the rows that state has under a key to the last partition in memory.
+type overLoader func(key []byte, page *statestore.Table, s statestore.Slot) error
+
 // computeAll emits the results of all partitions, and drops the state.
-func (o *over) computeAll(out operators.Output) error {
+func (o *over) computeAll(load overLoader, out operators.Output) error {
 	for _, statePartition := range o.view.Partitions() {
 		err := table.EachPage(o.rows.At(0), statestore.Span{Partition: statePartition}, func(page *statestore.Table, slots []statestore.Slot) error {
-			return o.computePage(page, slots, out)
+			return o.computePage(page, slots, load, out)
 		})
 		if err != nil {
 			return err
@@ -75,7 +78,7 @@ func (o *over) computeAll(out operators.Output) error {
 
 // computePage loads the next rows in key order. Before it begins a new partition, it emits the loaded partitions if
 // they fill a batch.
-func (o *over) computePage(page *statestore.Table, slots []statestore.Slot, out operators.Output) error {
+func (o *over) computePage(page *statestore.Table, slots []statestore.Slot, load overLoader, out operators.Output) error {
 	for _, s := range slots {
 		o.key = page.Key(o.key[:0], s)
 		begins := !o.loaded.continues(o.key)
@@ -87,7 +90,7 @@ func (o *over) computePage(page *statestore.Table, slots []statestore.Slot, out 
 		if begins {
 			o.loaded.begin(page.Partition(s), o.key[:columnar.KeyLen(o.key, o.compute.key)])
 		}
-		if err := o.load(o.key, page, s); err != nil {
+		if err := load(o.key, page, s); err != nil {
 			return err
 		}
 	}

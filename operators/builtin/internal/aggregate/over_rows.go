@@ -24,7 +24,8 @@ const (
 	overWords
 )
 
-const overKeySuffix = 8
+// The sizes of a key's end: all after the values, and the number of the copy.
+const overKeySuffix, overCopySize = 8, 4
 
 var overLayout = statestore.Layout{Words: overWords + 1, Blobs: 1}
 
@@ -41,7 +42,7 @@ func overValues(key []byte) []byte {
 	return key[binary.BigEndian.Uint32(key[end:]):end]
 }
 
-// overRows is an in-memory copy of the state of some whole partitions. Small partitions are computed together, to fill
+// overRows is an in-memory copy of the state of some partitions. Small partitions are computed together, to fill
 // a batch.
 type overRows struct {
 	operator.Strays
@@ -50,32 +51,40 @@ type overRows struct {
 	first      int    // the entry of the last copy 0
 	block      []byte // the block that receives the bytes of new entries
 	bytes      int    // the size of all entries
+	unsorted   bool   // the entries of a partition are not in the order of their keys; see addValues
 }
 
 type overPartition struct {
 	key            []byte
 	statePartition int32
-	from, to       int // its entries
+	from, to       int             // its entries
+	ids            map[uint64]bool // the IDs that are taken, also by rows that are not loaded; see number
 }
 
 // overEntry is a copy of a row that the input has, or has had.
 type overEntry struct {
-	data    []byte // the key, and then the emitted results
-	id      uint64
-	keySize uint32
-	status  uint8
-	present bool
+	data     []byte // the key, and then the emitted results
+	id       uint64
+	keySize  uint32
+	status   uint8
+	present  bool
+	onlyRead bool // it is loaded for the results of other rows, and its own results cannot be computed
 }
 
 func (e *overEntry) key() []byte     { return e.data[:e.keySize] }
 func (e *overEntry) values() []byte  { return overValues(e.key()) }
 func (e *overEntry) results() []byte { return e.data[e.keySize:] }
 
+func (e *overEntry) isFirstCopy() bool {
+	return binary.BigEndian.Uint32(e.data[e.keySize-overCopySize:]) == 0
+}
+
 // identity returns the part of the key that holds the input's key.
 func (e *overEntry) identity() []byte { return e.data[:int(e.keySize)-overKeySuffix-len(e.values())] }
 
 func (r *overRows) reset() {
 	clear(r.entries)
+	clear(r.partitions)
 	*r = overRows{Strays: r.Strays, partitions: r.partitions[:0], entries: r.entries[:0], block: r.block[:0]}
 }
 
@@ -96,7 +105,7 @@ func (r *overRows) keep(key, results []byte) []byte {
 
 // begin adds a partition.
 func (r *overRows) begin(statePartition int32, key []byte) {
-	r.partitions = append(r.partitions, overPartition{r.keep(key, nil), statePartition, len(r.entries), len(r.entries)})
+	r.partitions = append(r.partitions, overPartition{key: r.keep(key, nil), statePartition: statePartition, from: len(r.entries), to: len(r.entries)})
 }
 
 // continues reports whether a key of the state belongs to the last partition.
@@ -107,7 +116,7 @@ func (r *overRows) continues(key []byte) bool {
 // add appends the next stored row of the last partition. Copy 0 creates an entry for each copy that the input has. A
 // stored row with a higher copy number then replaces its entry.
 func (r *overRows) add(key []byte, page *statestore.Table, s statestore.Slot) {
-	w, numberAt := page.Words()[s:], len(key)-4
+	w, numberAt := page.Words()[s:], len(key)-overCopySize
 	e := overEntry{data: r.keep(key, page.Blob(s, 0)), id: w[overID], keySize: uint32(len(key)), status: uint8(w[overStatus])}
 	switch number := int(binary.BigEndian.Uint32(key[numberAt:])); {
 	case number == 0:
@@ -137,9 +146,15 @@ func (r *overRows) append(e overEntry) {
 
 // number gives each new entry an ID that is free in its partition: the row's hash, or the next number.
 func (r *overRows) number() {
-	for _, p := range r.partitions {
-		entries := r.entries[p.from:p.to]
-		taken := make(map[uint64]bool, len(entries))
+	if r.unsorted {
+		r.sortByValues()
+	}
+	for n, p := range r.partitions {
+		entries, taken := r.entries[p.from:p.to], p.ids
+		if taken == nil {
+			taken = make(map[uint64]bool, len(entries))
+			r.partitions[n].ids = taken
+		}
 		for _, e := range entries {
 			if e.status != notEmitted {
 				taken[e.id] = true

@@ -115,7 +115,7 @@ func (s *sortedRows) evaluate(r *overRows) error {
 	return nil
 }
 
-// sort orders each partition, and breaks ties by the rows' values.
+// sort orders each partition, and breaks ties by the rows' values, unless any order will do.
 func (s *sortedRows) sort(r *overRows) {
 	s.indexes = statekey.Iota(slices.Grow(s.indexes[:0], len(s.order)), len(s.order))
 	s.keys = s.sorter.Encode(arraysOf(s.unsorted[len(s.plan.compute.programs):]), len(s.order), s.indexes)
@@ -135,13 +135,15 @@ func (s *sortedRows) sort(r *overRows) {
 		if order := bytes.Compare(s.keys.Key(a.index), s.keys.Key(b.index)); order != 0 {
 			return order
 		}
-		if len(s.plan.identity) == 0 { // the entries are in the order of their values
+		if len(s.plan.identity) == 0 && !r.unsorted { // the entries are in the order of their values
 			return cmp.Compare(a.entry, b.entry)
 		}
 		return cmp.Or(bytes.Compare(r.entries[a.entry].values(), r.entries[b.entry].values()), cmp.Compare(a.entry, b.entry))
 	}
 	for _, p := range s.partitions {
-		slices.SortFunc(s.order[p.from:p.to], compare)
+		if !s.plan.anyOrder {
+			slices.SortFunc(s.order[p.from:p.to], compare)
+		}
 	}
 	s.rowOf = zeroed(s.rowOf, len(r.entries))
 	for i, row := range s.order {
