@@ -28,20 +28,16 @@ type attempt struct {
 // vectorized reports whether a tree has a column program.
 func vectorized(n node) bool {
 	i := n.info()
-	if i.t.kind != kNull && !shapeOf(n).typed() {
+	if i.t.kind != kNull && !shapeOf(n).fitsVec() {
 		return false
 	}
 	switch n := n.(type) {
-	case *untypedCall:
-		return false
+	case *shortcut:
+		return vectorized(n.operand)
 	case *mapLookup:
 		return vectorized(n.key)
 	case *closureCall:
 		if n.reduce == nil {
-			return false
-		}
-	case *choice, *coalesce:
-		if i.t.kind.nested() {
 			return false
 		}
 	case *rowCall:

@@ -287,6 +287,9 @@ func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	if out, err := c.letJSONText(n, val); out != nil || err != nil {
+		return out, err
+	}
 	if cst, ok := val.(*constant); ok {
 		bind := func(from, to int) node {
 			k := newConstant(cst.t, from, to, cst.v)

@@ -74,7 +74,7 @@ func (c *checker) nestedCall(name string, at span, args []node) node {
 	case name == "json" && k != kJSON && k != kNull:
 		return c.toJSON(args[0], kJSON, at, appendJSON)
 	case name == "string" && k.nested():
-		return c.toJSON(args[0], kString, at, appendJSON)
+		return c.stringOfNested(args[0], at)
 	case name == "len" && k.nested():
 		n := c.strictCall(plain(kInt), at, func(e *Eval, args []value) (value, error) {
 			return value{k: kInt, i: int64(len(e.present(args[0].x).values))}, nil
@@ -91,6 +91,9 @@ func (c *checker) nestedCall(name string, at span, args []node) node {
 func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
 	if name == "decimal" && len(args) > 0 && args[0].info().exact != nil {
 		args[0] = c.exactly(args[0])
+	}
+	if name == "substr" && len(args) == 3 {
+		args[0] = startForSubstr(args)
 	}
 	if len(args) > 0 && args[0].info().t.kind == kAny {
 		switch name {

@@ -39,9 +39,10 @@ func (c *checker) checkListLiteral(n *ast.ArrayNode) (node, *Error) {
 
 func (c *checker) listLiteral(at span, elems []node) node {
 	elems, _ = c.promoteLiterals(elems)
-	return lenientCall(listOf(commonOf(partShapes(elems))), at, func(e *Eval, args []value) (value, error) {
+	elem := commonOf(partShapes(elems))
+	return named("[]", withColumns(lenientCall(listOf(elem), at, func(e *Eval, args []value) (value, error) {
 		return e.listValue(cloneInSlab(&e.values, args)), e.build(len(args))
-	}, elems...)
+	}, elems...), literalColumns(elem, elems)))
 }
 
 func (c *checker) checkObjectLiteral(n *ast.MapNode) (node, *Error) {
@@ -146,6 +147,8 @@ func (c *checker) checkPart(n *ast.MemberNode, x, key node) (_ node, err *Error)
 			return lookup, nil
 		}
 		out = s.anyMember().orNull(true)
+	default:
+		whole = scanPartColumns
 	}
 	if err != nil {
 		return nil, err
@@ -219,27 +222,31 @@ func (c *checker) checkSlice(n *ast.SliceNode) (node, *Error) {
 			return nil, err
 		}
 	}
-	return c.strictCall(s, at, slice, args...), nil
+	if s.kind != kList {
+		return c.strictCall(s, at, slice, args...), nil
+	}
+	return withColumns(c.strictCall(s, at, slice, args...), sliceColumns), nil
+}
+
+// sliceBounds returns the bounds of a slice of n elements, within 0 and n. Negative ones count from the end.
+func sliceBounds(n, from, to int64) (int64, int64) {
+	clamp := func(i int64) int64 {
+		if i < 0 {
+			i += n
+		}
+		return min(max(i, 0), n)
+	}
+	return min(clamp(from), clamp(to)), clamp(to)
 }
 
 func slice(e *Eval, args []value) (value, error) {
-	bounds := func(n int64) (from, to int64) {
-		clamp := func(i int64) int64 {
-			if i < 0 {
-				i += n
-			}
-			return min(max(i, 0), n)
-		}
-		to = clamp(args[2].i)
-		return min(clamp(args[1].i), to), to
-	}
 	switch x := &args[0]; x.k {
 	case kList:
-		from, to := bounds(int64(len(x.elems())))
+		from, to := sliceBounds(int64(len(x.elems())), args[1].i, args[2].i)
 		return e.listValue(x.elems()[from:to]), nil
 	case kString:
 		n, _ := runeLen(x.s)
-		from, to := bounds(n)
+		from, to := sliceBounds(n, args[1].i, args[2].i)
 		s, _ := substr(x.s, from, to-from)
 		return value{k: kString, s: s}, e.work(len(x.s))
 	default:
@@ -268,10 +275,10 @@ func (c *checker) taggedEqual(not bool, l, r node, at span) (node, *Error) {
 		return nil, err
 	}
 	both, _ = c.promoteLiterals(both)
-	return c.test(at, func(e *Eval, args []value) (value, error) {
+	return withColumns(c.test(at, func(e *Eval, args []value) (value, error) {
 		same, err := e.equal(&args[0], &args[1])
 		return boolValue(same != not), err
-	}, both[0], both[1]), nil
+	}, both[0], both[1]), equalColumns(not, argumentShape(both[0]), argumentShape(both[1]))), nil
 }
 
 // inNested types x in list, and name in object. Searching a literal takes no steps.
@@ -300,7 +307,8 @@ func (c *checker) inNested(x, in node, literal bool, at span) (_ node, err *Erro
 			}
 		}
 	}
-	return c.test(at, func(e *Eval, args []value) (value, error) { return e.isIn(&args[0], &args[1], b2i(!literal)) }, x, in), nil
+	call := c.test(at, func(e *Eval, args []value) (value, error) { return e.isIn(&args[0], &args[1], b2i(!literal)) }, x, in)
+	return withColumns(call, inColumns(argumentShape(x), argumentShape(in))), nil
 }
 
 func (e *Eval) isIn(x, in *value, stepsEach int) (value, error) {

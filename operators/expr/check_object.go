@@ -105,13 +105,9 @@ func (c *checker) box(object node, syntax ast.Node) (node, *Error) {
 	return withColumns(exactCall(listOf(s), span{i.from, i.to}, func(e *Eval, args []value) (value, error) {
 		return e.listValue(cloneInSlab(&e.values, args)), nil
 	}, object), func(e *Eval, _ *rowCall, args []vec, sel []int32) vec {
-		out := listVec(e.positions(e.n), e.positions(e.n), args[0])
-		for _, i := range e.rows(sel) {
-			out.parts.from[i], out.parts.to[i] = i, i+1
-			if args[0].isNull(i) {
-				e.setNull(&out, i)
-			}
-		}
+		rows := e.notNull(&args[0], e.rows(sel))
+		out := e.listsOfOne(args[0], rows)
+		e.nullExcept(&out, sel, rows)
 		return e.hold(out)
 	}), nil
 }

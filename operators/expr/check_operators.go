@@ -167,6 +167,9 @@ func (c *checker) checkTextOperator(n *ast.BinaryNode, l, r node) (node, *Error)
 			return nil, c.errorf(side.info(), "type-mismatch", castHint(k, kString), "%s compares strings, got %s", n.Operator, k)
 		}
 	}
+	if prefix, ok := constOf(r); ok && n.Operator == "startsWith" {
+		l = startOf(l, int64(len(prefix.s)))
+	}
 	at := spanOf(n)
 	return newApply(typ{kind: kBool}, textOperators[n.Operator], false, costCall, at.from, at.to, l, r), nil
 }

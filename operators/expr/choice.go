@@ -37,13 +37,7 @@ func (n *choice) columns(e *Eval, sel []int32) vec {
 		f += holds ^ 1
 	}
 	e.release(&c)
-	out := e.newVec(n.t.kind.lane())
-	a := n.yes.columns(e, yes[:y])
-	e.scatter(&out, &a, yes[:y])
-	e.release(&a)
-	b := n.no.columns(e, no[:f])
-	e.scatter(&out, &b, no[:f])
-	e.release(&b)
+	out := e.either(n, n.yes.columns(e, yes[:y]), yes[:y], n.no.columns(e, no[:f]), no[:f])
 	toPool(&e.sels, yes)
 	toPool(&e.sels, no)
 	return out

@@ -46,7 +46,9 @@ type closureCall struct {
 	*closure
 	list   node
 	visit  visitor
-	reduce reducer // nil if there is no column program
+	reduce reducer      // nil if there is no column program
+	acc    *accumulator // of the function reduce
+	maps   bool         // it is the function map
 }
 
 // checkClosure types a closure over the elements of list. Without n, it is the element itself.

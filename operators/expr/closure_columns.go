@@ -59,21 +59,21 @@ func (n *closureCall) columns(e *Eval, sel []int32) vec {
 		longest = 1
 	}
 	text, maxText := len(e.arena), e.maxText
-	e.fanout, e.maxText = e.fanout*longest, min(maxText, text+MaxSteps*bytesPerStep)
+	e.maxText = min(maxText, text+MaxSteps*bytesPerStep)
 	f.total = total
-	n.evaluate(e, &list, f)
-	e.fanout, e.maxText = e.fanout/longest, maxText
+	if n.acc != nil {
+		n.accumulate(e, &list, f, longest)
+	} else {
+		e.fanout *= longest
+		n.evaluate(e, &list, f)
+		e.fanout /= longest
+	}
+	e.maxText = maxText
 	e.bound += max(0, len(e.arena)-text) / bytesPerStep
 	e.charge(0, 0)
 
-	out, rest := n.reduce(e, n, f), f.rows
-	for _, i := range e.rows(sel) {
-		if len(rest) > 0 && rest[0] == i {
-			rest = rest[1:]
-		} else {
-			e.setNull(&out, i)
-		}
-	}
+	out := n.reduce(e, n, f)
+	e.nullExcept(&out, sel, f.rows)
 	return e.hold(out)
 }
 
@@ -122,6 +122,9 @@ func (n *closureCall) evaluate(e *Eval, list *vec, f *flatLists) {
 		e.vars[n.slot+1] = index
 	}
 	f.values = e.hold(n.body.columns(e, nil))
+	if n.body.info().t.kind == kJSON {
+		f.values = e.untypedJSON(&f.values, e.rows(nil))
+	}
 	for k, v := range n.inputs {
 		e.vars[v.slot] = inputs[k]
 	}
@@ -173,10 +176,7 @@ func filterColumns(e *Eval, n *closureCall, f *flatLists) vec {
 }
 
 func findColumns(e *Eval, n *closureCall, f *flatLists) vec {
-	at := e.positions(e.n)
-	for i := range at {
-		at[i] = absent
-	}
+	at := e.absentPositions()
 	for _, i := range f.rows {
 		for k := f.from[i]; k < f.to[i] && at[i] == absent; k++ {
 			if f.values.tri[k&f.values.mask] == triTrue {
@@ -190,12 +190,16 @@ func findColumns(e *Eval, n *closureCall, f *flatLists) vec {
 func sumColumns(e *Eval, n *closureCall, f *flatLists) vec {
 	out, terms := e.newVec(n.t.kind.lane()), &f.values
 	for _, i := range f.rows {
-		var sum value
+		sum := value{k: kInt}
 		var over, o uint64
 		for k := f.from[i]; k < f.to[i] && !sum.null; k++ {
 			switch {
 			case terms.isNull(k):
 				sum.null = true
+			case n.t.kind == kAny:
+				var err error
+				sum, err = add(sum, terms.tagged[k&terms.mask])
+				o = uint64(b2i(err != nil))
 			case n.t.kind == kFloat:
 				sum.f += terms.floats[k&terms.mask]
 			case n.t.kind.isDecimal():

@@ -17,6 +17,8 @@ func newConstant(t typ, from, to int, v value) *constant {
 		c.vec.floats = []float64{v.f}
 	case laneText:
 		c.vec.text = []string{v.s}
+	case laneTagged:
+		c.vec.tagged = []value{v}
 	case laneTri:
 		c.vec.tri = []uint8{uint8(v.i)}
 		if v.null {

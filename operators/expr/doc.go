@@ -33,11 +33,12 @@
 //   - Evaluation and its memory: eval.go, node.go, value.go, vec.go, scratch.go, slab.go, output.go.
 //   - Nodes for operators, columns and constants: arith_*.go, compare*.go, logic.go, choice.go, concat.go, nulls.go,
 //     set.go, let.go, column.go, constant.go.
-//   - Declaring and calling functions: builtin.go, fallback.go, apply*.go, rowcall*.go.
+//   - Declaring and calling functions: builtin.go, fallback.go, apply*.go, rowcall*.go, shortcut.go.
 //   - Built-in functions, and their helpers for times and decimals: fn_*.go, calendar.go, zone.go, yearless.go,
 //     decimal.go.
 //   - Registered Go functions: own*.go.
-//   - Lists, objects, maps and JSON: nested*.go, list_column.go, map.go, presence.go, undeclared.go, json_*.go.
+//   - Lists, objects, maps and JSON: nested*.go, list_column.go, map.go, presence.go, undeclared.go, json_*.go,
+//     untyped_columns.go.
 //   - Closures over lists, and the limits on their work: closure*.go, attempt.go, meter.go.
 //   - Judging a condition without a whole row, or as the clock advances: foresee.go, terms.go, overlap.go, clock*.go.
 //   - Errors and hints: errors.go, wording.go, suggest.go, sqlhints.go, secret.go.

@@ -42,6 +42,7 @@ type Eval struct {
 	floats pool[float64]
 	bytes  pool[uint8]
 	texts  pool[string]
+	tags   pool[value]
 	sels   pool[int32]
 	all    []int32 // 0, 1, 2, …
 	arena  []byte  // text that was computed in this call

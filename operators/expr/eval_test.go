@@ -57,7 +57,8 @@ func TestProgram(t *testing.T) {
 		{`b == "x" and a > 1`, "bool|null", "a b", "columns", false},
 		{`b ?? "x"`, "string", "b", "columns", false},
 		{`at - at`, "int64", "at", "columns", true},
-		{`any(j.items, # == b)`, "bool|null", "b j", "rows", true},
+		{`any(j.items, # == b)`, "bool|null", "b j", "columns", true},
+		{`len(to_map(j))`, "int64|null", "j", "rows", true},
 		{`1`, "int64", "", "columns", false},
 		{`let x = a; x > 1 and x < 5`, "bool", "a", "columns", false},
 	} {

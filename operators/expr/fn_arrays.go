@@ -80,7 +80,11 @@ func checkSplit(c *checker, cl *call) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.strictCall(listOf(plain(kString)), spanOf(cl.at), split, args...), nil
+	call := c.strictCall(listOf(plain(kString)), spanOf(cl.at), split, args...)
+	if len(args) == 3 {
+		return call, nil
+	}
+	return named("split", withColumns(call, splitColumns)), nil
 }
 
 // split takes the text, the separator and optionally the largest number of parts.
@@ -178,13 +182,17 @@ func checkEnd(c *checker, cl *call) (node, *Error) {
 		return nil, err
 	}
 	last := cl.name == "last"
+	var whole columnFunc
+	if args[0].info().t.kind == kList {
+		whole = endColumns(last)
+	}
 	return withColumns(c.strictCall(shapeOf(list).elem.orUntyped().orNull(true), spanOf(cl.at), func(_ *Eval, args []value) (value, error) {
 		if args[0].k != kList || len(args[0].elems()) == 0 {
 			return nullValue, nil
 		}
 		elems := args[0].elems()
 		return elems[b2i(last)*(len(elems)-1)], nil
-	}, args[0]), endColumns(last)), nil
+	}, args[0]), whole), nil
 }
 
 func checkJoin(c *checker, cl *call) (node, *Error) {
@@ -196,7 +204,11 @@ func checkJoin(c *checker, cl *call) (node, *Error) {
 	if elem.kind != kString && elem.kind != kAny {
 		return nil, c.errorf(args[0].info(), "type-mismatch", "convert them with map(a, string(#))", "join joins strings, got %s", elem.kind)
 	}
-	return c.strictCall(plain(kString).orNull(elem.null), spanOf(cl.at), join, args...), nil
+	call := c.strictCall(plain(kString).orNull(elem.null), spanOf(cl.at), join, args...)
+	if elem.kind != kString || len(args) == 1 {
+		return call, nil
+	}
+	return shortJoin(withColumns(call, joinColumns), args), nil
 }
 
 func join(e *Eval, args []value) (value, error) {
@@ -240,10 +252,10 @@ func checkReverse(c *checker, cl *call) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.strictCall(shapeOf(args[0]), spanOf(cl.at), rearrange(func(_ *Eval, elems, _ []value) ([]value, error) {
+	return named("reverse", withColumns(c.strictCall(shapeOf(args[0]), spanOf(cl.at), rearrange(func(_ *Eval, elems, _ []value) ([]value, error) {
 		slices.Reverse(elems)
 		return elems, nil
-	}), args...), nil
+	}), args...), reverseColumns)), nil
 }
 
 func checkSort(c *checker, cl *call) (node, *Error) {

@@ -132,7 +132,7 @@ func find(_ *Eval, elems []value, each func(int) (value, bool)) (value, error) {
 }
 
 func checkMap(_ *checker, at span, list node, f *closure) (node, *Error) {
-	return newClosureCall(listOf(shapeOf(f.body).asPart()), at, list, f, func(e *Eval, elems []value, each func(int) (value, bool)) (value, error) {
+	call := newClosureCall(listOf(shapeOf(f.body).asPart()), at, list, f, func(e *Eval, elems []value, each func(int) (value, bool)) (value, error) {
 		if err := e.build(len(elems)); err != nil {
 			return nullValue, err
 		}
@@ -141,7 +141,11 @@ func checkMap(_ *checker, at span, list node, f *closure) (node, *Error) {
 			out[i], ok = each(i)
 		}
 		return e.listValue(out), nil
-	}, mapColumns), nil
+	}, mapColumns)
+	if call.maps = true; !argumentShape(f.body).storedLike(call.shape.elem) { // see maxShapeParts
+		call.reduce = nil
+	}
+	return call, nil
 }
 
 func checkSum(c *checker, at span, list node, f *closure) (node, *Error) {

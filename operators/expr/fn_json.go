@@ -41,24 +41,31 @@ func validJSON(s string) (string, error) {
 // member returns the value of the first member with that name; null if there is none, or it
 // is null, or j is not an object.
 func member(j, name string) (string, error) {
+	val, err := rawMember(j, name)
+	if err != nil {
+		return "", err
+	}
+	return notJSONNull(val)
+}
+
+// rawMember is like member, but returns a JSON null as its text.
+func rawMember(j, name string) (string, error) {
 	sc := jsonCursor{text: j}
 	sc.space()
 	if !sc.take('{') {
 		return "", errNull
 	}
 	for sc.more('}') {
-		key, ok := sc.str()
-		sc.space()
-		if !ok || !sc.take(':') {
+		key, ok := sc.key()
+		if !ok {
 			return "", errBadJSON
 		}
-		sc.space()
 		val, ok := sc.value()
 		if !ok {
 			return "", errBadJSON
 		}
 		if sameKey(key, name) {
-			return notJSONNull(val)
+			return val, nil
 		}
 	}
 	return "", sc.missing()
@@ -108,12 +115,9 @@ func jsonCount(j string, open, end byte) (n int64, ok bool, err error) {
 	}
 	for ; sc.more(end); n++ {
 		if end == '}' {
-			_, ok := sc.str()
-			sc.space()
-			if !ok || !sc.take(':') {
+			if _, ok := sc.key(); !ok {
 				return 0, true, errBadJSON
 			}
-			sc.space()
 		}
 		if _, ok := sc.value(); !ok {
 			return 0, true, errBadJSON

@@ -29,7 +29,7 @@ func checkSliceCall(c *checker, cl *call) (node, *Error) {
 	if len(args) == 2 {
 		args = append(args, newConstant(typ{kind: kInt}, at.from, at.to, value{i: toTheEnd}))
 	}
-	return c.strictCall(shapeOf(args[0]), at, slice, args...), nil
+	return withColumns(c.strictCall(shapeOf(args[0]), at, slice, args...), sliceColumns), nil
 }
 
 func checkFlatten(c *checker, cl *call) (node, *Error) {
@@ -38,14 +38,15 @@ func checkFlatten(c *checker, cl *call) (node, *Error) {
 		return nil, err
 	}
 	s := untypedList
+	var whole columnFunc
 	switch inner := shapeOf(args[0]).elem.orUntyped(); inner.kind {
 	case kAny:
 	case kList:
-		s = listOf(inner.elem)
+		s, whole = listOf(inner.elem), flattenColumns
 	default:
 		return nil, c.errorf(args[0].info(), "type-mismatch", "to append lists write flatten([a, b])", "flatten takes a list of lists, but its elements are %s", inner.kind)
 	}
-	return c.strictCall(s, spanOf(cl.at), concatenate, args...), nil
+	return withColumns(c.strictCall(s, spanOf(cl.at), concatenate, args...), whole), nil
 }
 
 func concatenate(e *Eval, args []value) (value, error) {
@@ -124,6 +125,9 @@ func (c *checker) newReduce(at span, list, initial node, f *closure, acc accumul
 		}
 		return e.rowVars[acc.slot], nil
 	}, nil)
+	if !acc.kind.nested() && !f.body.info().t.kind.nested() {
+		loop.acc, loop.reduce = &acc, accumulatedColumns
+	}
 	return newLet(acc.slot, c.convert(initial, acc.shape), loop, at.from, at.to)
 }
 

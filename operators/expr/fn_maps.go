@@ -69,7 +69,7 @@ func listing(elem func(*shape) *shape, of func(e *Eval, key, v value) value) fun
 			return nil, err
 		}
 		s := listOf(elem(shapeOf(args[0]).anyMember().orUntyped()))
-		return c.strictCall(s, spanOf(cl.at), func(e *Eval, args []value) (value, error) {
+		return shortListing(c.strictCall(s, spanOf(cl.at), func(e *Eval, args []value) (value, error) {
 			m := e.present(args[0].x)
 			if err := cmp.Or(e.step(len(m.names)), e.build(len(m.names))); err != nil {
 				return nullValue, err
@@ -79,7 +79,7 @@ func listing(elem func(*shape) *shape, of func(e *Eval, key, v value) value) fun
 				elems[i] = of(e, value{k: kString, s: name}, m.values[i])
 			}
 			return e.listValue(elems), nil
-		}, args...), nil
+		}, args...), cl.name, args[0]), nil
 	}
 }
 

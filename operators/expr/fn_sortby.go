@@ -40,7 +40,7 @@ func checkSortBy(c *checker, cl *call) (node, *Error) {
 	if key := f.body.info(); key.t.kind.nested() {
 		return nil, c.errorf(key, "type-mismatch", "sort by one of its parts", "sortBy has no order for %s", key.t.kind)
 	}
-	return newClosureCall(listOf(f.elem), spanOf(cl.at), list, f, sortByKeys(descending), nil), nil
+	return newClosureCall(listOf(f.elem), spanOf(cl.at), list, f, sortByKeys(descending), sortByColumns(descending)), nil
 }
 
 func sortByKeys(descending bool) visitor {
@@ -58,14 +58,9 @@ func sortByKeys(descending bool) visitor {
 			keys[i], out[i] = key, value{i: int64(i)}
 		}
 		slices.SortStableFunc(out, func(x, y value) (c int) {
-			a, b := &keys[x.i], &keys[y.i]
-			if a.null || b.null || err != nil {
-				return b2i(a.null) - b2i(b.null)
+			if err == nil {
+				c, err = e.compareKeys(&keys[x.i], &keys[y.i], descending)
 			}
-			if descending {
-				a, b = b, a
-			}
-			c, err = e.compare(a, b)
 			return c
 		})
 		for i := range out {
@@ -73,4 +68,15 @@ func sortByKeys(descending bool) visitor {
 		}
 		return e.listValue(out), err
 	}
+}
+
+// compareKeys orders two results of the closure, with nulls last.
+func (e *Eval) compareKeys(a, b *value, descending bool) (int, error) {
+	switch {
+	case a.null || b.null:
+		return b2i(a.null) - b2i(b.null), nil
+	case descending:
+		return e.compare(b, a)
+	}
+	return e.compare(a, b)
 }

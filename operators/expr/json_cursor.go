@@ -73,7 +73,31 @@ func (s *jsonCursor) value() (string, bool) {
 	return s.text[from:end], err == nil
 }
 
-func trimJSON(j string) string { return strings.Trim(j, " \t\r\n") }
+// key returns the name of the member at the cursor with its quotes, and steps to its value.
+func (s *jsonCursor) key() (string, bool) {
+	key, ok := s.str()
+	s.space()
+	ok = ok && s.take(':')
+	s.space()
+	return key, ok
+}
+
+// name is key without quotes and escapes.
+func (s *jsonCursor) name() (string, bool) {
+	key, ok := s.key()
+	if !ok {
+		return "", false
+	}
+	name, err := decodeString(key)
+	return name, err == nil
+}
+
+func trimJSON(j string) string {
+	if j != "" && j[0] > ' ' && j[len(j)-1] > ' ' {
+		return j
+	}
+	return strings.Trim(j, " \t\r\n")
+}
 
 // sameKey compares a quoted key with a name.
 func sameKey(quoted, name string) bool {

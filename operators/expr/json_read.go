@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/internal/text/scalar"
 )
 
 // maxJSONDepth is the nesting that encoding/json accepts.
@@ -50,16 +53,11 @@ func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) (value, erro
 	firstName, first := len(m.openNames), len(m.openValues)
 	for s.begun = false; s.more(end); s.begun = true {
 		if end == '}' {
-			key, ok := s.str()
-			s.space()
-			if !ok || !s.take(':') {
+			name, ok := s.name()
+			if !ok {
 				return nullValue, errBadJSON
 			}
-			name, err := decodeScalar(key)
-			if err != nil {
-				return nullValue, err
-			}
-			m.openNames = append(m.openNames, name.s)
+			m.openNames = append(m.openNames, name)
 		}
 		v, err := s.decode(m, depth+1)
 		if err != nil {
@@ -84,11 +82,12 @@ func decodeScalar(text string) (value, error) {
 		return nullValue, nil
 	case text == "true" || text == "false":
 		return boolValue(text == "true"), nil
-	case text[0] == '"' && !strings.Contains(text, `\`):
-		return value{k: kString, s: text[1 : len(text)-1]}, nil
 	case text[0] == '"':
-		s, err := unquoteJSON(nil, text)
-		return value{k: kString, s: string(s)}, err
+		s, err := decodeString(text)
+		return value{k: kString, s: s}, err
+	}
+	if i, end := jsonscan.ShortDigits(scalar.Text(text), 0); end == len(text) {
+		return value{k: kInt, i: i}, nil
 	}
 	if !strings.ContainsAny(text, ".eE") {
 		if i, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -100,6 +99,15 @@ func decodeScalar(text string) (value, error) {
 		return nullValue, errBadJSON
 	}
 	return value{k: kFloat, f: f, s: text}, nil
+}
+
+// decodeString returns the text of a quoted JSON string.
+func decodeString(quoted string) (string, error) {
+	if strings.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1], nil
+	}
+	s, err := unquoteJSON(nil, quoted)
+	return string(s), err
 }
 
 // jsonElements takes the text of a JSON array and returns its elements undecoded, for a column.

@@ -33,6 +33,9 @@ func appendJSON(dst []byte, v *value) (_ []byte, err error) {
 	if v.null {
 		return append(dst, "null"...), nil
 	}
+	if v.isUndecoded() {
+		return appendScanned(dst, v.s, 0)
+	}
 	switch v.k {
 	case kBool:
 		return strconv.AppendBool(dst, v.i == 1), nil
@@ -98,20 +101,33 @@ func appendJSONText(dst []byte, s string) ([]byte, error) {
 	if len(dst)+len(s) > MaxValueBytes {
 		return nil, errJSONTooLong
 	}
-	if !strings.ContainsFunc(s, mayBeEscaped) {
+	if !mayBeEscaped(s) {
 		return append(append(append(dst, '"'), s...), '"'), nil
 	}
 	quoted, err := json.Marshal(s)
 	return append(dst, quoted...), err
 }
 
-func mayBeEscaped(r rune) bool {
-	return r < ' ' || r > '~' || r == '"' || r == '\\' || r == '<' || r == '>' || r == '&'
+// escapedBytes marks the bytes that encoding/json may escape, alone or as a part of a character.
+var escapedBytes = func() (table [256]bool) {
+	for c := range table {
+		table[c] = c < ' ' || c > '~' || strings.ContainsRune(`"\<>&`, rune(c))
+	}
+	return table
+}()
+
+func mayBeEscaped(s string) bool {
+	for i := range len(s) {
+		if escapedBytes[s[i]] {
+			return true
+		}
+	}
+	return false
 }
 
 // toJSON returns the JSON text of a value, as json or as a string.
 func (c *checker) toJSON(x node, k kind, at span, write func([]byte, *value) ([]byte, error)) node {
-	return c.strictCall(plain(k), at, func(e *Eval, args []value) (value, error) {
+	call := c.strictCall(plain(k), at, func(e *Eval, args []value) (value, error) {
 		text, err := write(e.json[:0], &args[0])
 		if err != nil {
 			return nullValue, err
@@ -119,4 +135,6 @@ func (c *checker) toJSON(x node, k kind, at span, write func([]byte, *value) ([]
 		e.json = text
 		return value{k: k, s: e.added(append(e.arena, text...))}, e.workEach(len(text), costCall)
 	}, x)
+	call.(*rowCall).scans = true
+	return call
 }

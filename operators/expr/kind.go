@@ -105,13 +105,14 @@ func (t typ) columnar() columnar.Type {
 type lane uint8
 
 const (
-	laneInt   lane = iota // int64: integers, timestamps, dates, durations, decimals
-	laneFloat             // float64
-	laneTri               // 0 false, 1 true, 2 null
-	laneText              // strings, bytes, JSON
+	laneInt    lane = iota // int64: integers, timestamps, dates, durations, decimals
+	laneFloat              // float64
+	laneTri                // 0 false, 1 true, 2 null
+	laneText               // strings, bytes, JSON
+	laneTagged             // untyped values; see untyped_columns.go
 )
 
-// lane returns the lane for k, which must be the kind of a scalar.
+// lane returns the lane for k, which must be neither a list nor an object.
 func (k kind) lane() lane {
 	switch k {
 	case kFloat:
@@ -120,6 +121,8 @@ func (k kind) lane() lane {
 		return laneTri
 	case kString, kBytes, kJSON:
 		return laneText
+	case kAny:
+		return laneTagged
 	}
 	return laneInt
 }

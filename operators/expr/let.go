@@ -52,7 +52,7 @@ func (e *Eval) releaseVar(out *vec, slot int) {
 }
 
 func sharesValues(a, b *vec) bool {
-	return same(a.ints, b.ints) || same(a.floats, b.floats) || same(a.tri, b.tri) || same(a.text, b.text)
+	return same(a.ints, b.ints) || same(a.floats, b.floats) || same(a.tri, b.tri) || same(a.text, b.text) || same(a.tagged, b.tagged)
 }
 
 // same reports whether two slices are the same memory, even if they are empty.

@@ -126,7 +126,7 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 		if marked {
 			byRow = byRow[1:]
 		} else {
-			e.valueAt(&v, &lists, s, i)
+			e.valueAt(&v, &lists, s, i, false)
 		}
 		if marked || e.steps > MaxSteps {
 			v, fault = e.p.root.row(e, i)

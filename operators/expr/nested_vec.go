@@ -64,7 +64,11 @@ func (e *Eval) releaseHeld() {
 // loadPart returns a list column, or one of its element columns, as a vec. s comes from columnShape.
 func (e *Eval) loadPart(arr arrow.Array, s *shape) vec {
 	if s.kind != kList {
-		return e.hold(e.load(arr))
+		v := e.hold(e.load(arr))
+		if s.kind == kAny {
+			return e.untypedJSON(&v, e.rows(nil))
+		}
+		return v
 	}
 	lists, rows := arr.(*array.List), e.n
 	columns := columnar.Elements(lists)
@@ -155,6 +159,8 @@ func (e *Eval) takeLane(v *vec, l lane, at, rows []int32) vec {
 		takeCells(out.floats, v.floats, v.mask, at, rows)
 	case laneTri:
 		takeCells(out.tri, v.tri, v.mask, at, rows)
+	case laneTagged:
+		takeCells(out.tagged, v.tagged, v.mask, at, rows)
 	case laneText:
 		for _, i := range rows {
 			if at[i] != absent {
@@ -175,8 +181,8 @@ func takeCells[T any](dst, src []T, mask int32, at, rows []int32) {
 
 // valueAt stores row i of v as a tagged value, which lives for one row of the interpreter. Each
 // element counts as a step, since lists that share elements can be huge when they are copied. Beyond
-// MaxSteps the value is incomplete.
-func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32) {
+// MaxSteps the value is incomplete. Unless decode is set, arrays and objects from JSON stay undecoded.
+func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32, decode bool) {
 	switch k := s.kind; {
 	case v.nullAt(i):
 		*to = nullValue
@@ -188,7 +194,7 @@ func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32) {
 		}
 		elems := fromSlab(&e.values, int(end-from))
 		for j := range elems {
-			e.valueAt(&elems[j], &v.parts.of[0], s.elem, from+int32(j))
+			e.valueAt(&elems[j], &v.parts.of[0], s.elem, from+int32(j), decode)
 		}
 		*to = e.listValue(elems)
 	case k == kObject:
@@ -197,16 +203,15 @@ func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32) {
 		}
 		members := fromSlab(&e.values, len(s.fields))
 		for _, f := range s.fields {
-			e.valueAt(&members[f.place], &v.parts.of[f.place], f.shape, i)
+			e.valueAt(&members[f.place], &v.parts.of[f.place], f.shape, i, decode)
 		}
 		*to = e.compositeValue(kObject, s.names, members)
-	case k == kBool:
-		*to = value{k: k, i: int64(v.tri[i&v.mask])}
-	case k == kFloat:
-		*to = value{k: k, f: v.floats[i&v.mask]}
-	case k.lane() == laneText:
-		*to = value{k: k, s: v.str(i)}
 	default:
-		*to = value{k: k.tag(), i: v.ints[i&v.mask]}
+		if v.taggedAt(to, k, i); decode && to.isUndecoded() {
+			var err error
+			if *to, err = e.decodeJSON(to.s); err != nil {
+				e.abandoned, *to = true, nullValue
+			}
+		}
 	}
 }

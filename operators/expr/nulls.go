@@ -102,13 +102,8 @@ func (n *coalesce) columns(e *Eval, sel []int32) vec {
 		k += int(nulls[i])
 	}
 	toPool(&e.bytes, nulls)
-	out := e.newVec(n.t.kind.lane())
-	b := n.r.columns(e, absent[:k])
-	e.scatter(&out, &a, rows)
-	e.scatter(&out, &b, absent[:k])
+	out := e.either(n, a, rows, n.r.columns(e, absent[:k]), absent[:k])
 	toPool(&e.sels, absent)
-	e.release(&a)
-	e.release(&b)
 	return out
 }
 
@@ -122,6 +117,8 @@ func (e *Eval) scatter(out, from *vec, rows []int32) {
 	case out.tri != nil:
 		copyRows(out.tri, from.tri, from.mask, rows)
 		return
+	case out.tagged != nil:
+		copyRows(out.tagged, from.tagged, from.mask, rows)
 	case from.off != nil:
 		for _, i := range rows {
 			out.text[i] = view(from.data, from.off[i], from.off[i+1])

@@ -49,7 +49,7 @@ func (n *ownCall) columns(e *Eval, sel []int32) vec {
 			continue
 		}
 		for k := range args {
-			e.valueAt(&values[k], &args[k], &shapes[k], i)
+			e.valueAt(&values[k], &args[k], &shapes[k], i, true)
 		}
 		v, err := invoke.row(e, values)
 		if err != nil {

@@ -21,6 +21,9 @@ type rowCall struct {
 	fn     rowFunc
 	whole  columnFunc // can be nil
 	strict bool       // a null argument makes the result null
+	scans  bool       // fn takes undecoded values too
+	name   string     // of the functions that shortcuts look for
+	text   *jsonText  // can be nil
 }
 
 // strictCall returns a call that is null if an argument is. Outside closures its type is always
@@ -39,6 +42,20 @@ func exactCall(s *shape, at span, fn rowFunc, args ...node) node {
 // lenientCall returns a call whose function also gets null arguments.
 func lenientCall(s *shape, at span, fn rowFunc, args ...node) node {
 	return &rowCall{rowOnly: newRowOnly(s, at, args...), fn: fn}
+}
+
+// named gives a rowCall the name by which argumentsOf finds it.
+func named(name string, call node) node {
+	call.(*rowCall).name = name
+	return call
+}
+
+// argumentShape returns the shape that n has as the argument of a rowCall, where JSON is untyped.
+func argumentShape(n node) *shape {
+	if n.info().t.kind == kJSON {
+		return untyped
+	}
+	return shapeOf(n)
 }
 
 func (n *rowCall) row(e *Eval, i int32) (value, *Fault) {
@@ -99,7 +116,8 @@ func (e *Eval) taggedRow(n node, i int32) (value, *Fault) {
 func (c *checker) convert(n node, s *shape) node {
 	i := n.info()
 	same := func(_ *Eval, args []value) (value, error) { return args[0], nil }
-	return c.strictCall(s.orNull(i.t.kind == kJSON), span{i.from, i.to}, same, n)
+	call := c.strictCall(s.orNull(i.t.kind == kJSON), span{i.from, i.to}, same, n)
+	return named("convert", withColumns(call, convertColumns(argumentShape(n), s)))
 }
 
 // narrow gives an untyped node the kind that its place needs. It returns other nodes unchanged.

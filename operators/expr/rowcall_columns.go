@@ -1,12 +1,9 @@
 package expr
 
-import "slices"
-
 // columnFunc is a rowFunc for the rows of sel at once. args are valid until the Eval's next call.
 type columnFunc func(e *Eval, n *rowCall, args []vec, sel []int32) vec
 
-// withColumns gives a call from strictCall or lenientCall a function for whole columns. It is used
-// only if all types are known.
+// withColumns gives a call from strictCall or lenientCall a function for whole columns, unless that is nil.
 func withColumns(call node, whole columnFunc) node {
 	call.(*rowCall).whole = whole
 	return call
@@ -15,9 +12,6 @@ func withColumns(call node, whole columnFunc) node {
 // vectorized reports whether the call can be part of a column program. Without a columnFunc it runs its
 // rowFunc for each row, and can store scalars and lists of them.
 func (n *rowCall) vectorized() bool {
-	if slices.ContainsFunc(n.children, func(a node) bool { return a.info().t.kind == kJSON }) {
-		return false
-	}
 	return n.whole != nil || !n.t.kind.nested() || n.t.kind == kList && !n.shape.elem.kind.nested()
 }
 
@@ -25,6 +19,9 @@ func (n *rowCall) columns(e *Eval, sel []int32) vec {
 	args := make([]vec, len(n.children))
 	for k, a := range n.children {
 		args[k] = e.hold(a.columns(e, sel))
+		if a.info().t.kind == kJSON {
+			args[k] = e.untypedJSON(&args[k], e.rows(sel))
+		}
 	}
 	switch {
 	case n.whole != nil:
@@ -32,18 +29,45 @@ func (n *rowCall) columns(e *Eval, sel []int32) vec {
 	case n.t.kind == kList:
 		return n.listsByRow(e, args, sel)
 	}
-	out := e.newVec(n.t.kind.lane())
-	n.eachRow(e, args, e.rows(sel), func(i int32, v value) { e.set(&out, i, v) })
+	return n.scalarsByRow(e, args, sel, nil)
+}
+
+// scalarsByRow computes a result that is neither a list nor an object. quick, unless it is nil, gets each row first,
+// and reads the arguments from their columns. It counts in e.steps, and returns false to leave a row to the rowFunc.
+func (n *rowCall) scalarsByRow(e *Eval, args []vec, sel []int32, quick func(i int32) (value, bool)) vec {
+	out, rows := e.newVec(n.t.kind.lane()), e.rows(sel)
+	if quick != nil && !e.abandoned {
+		for k := 0; k < len(args) && n.strict; k++ {
+			rows = e.notNull(&args[k], rows)
+		}
+		e.nullExcept(&out, sel, rows)
+		rest, most := e.positions(len(rows))[:0], 0
+		for _, i := range rows {
+			e.steps = 0
+			if v, ok := quick(i); ok && !e.tooMuch {
+				e.set(&out, i, v)
+			} else {
+				rest = append(rest, i)
+			}
+			most = max(most, e.steps)
+		}
+		e.charge(most, 0)
+		rows = rest
+	}
+	n.eachRow(e, args, rows, func(i int32, v value) { e.set(&out, i, v) })
 	return out
 }
 
 // eachRow calls the rowFunc for rows, and passes the results to store.
 func (n *rowCall) eachRow(e *Eval, args []vec, rows []int32, store func(i int32, v value)) {
+	if len(rows) == 0 {
+		return
+	}
 	shapes := make([]*shape, len(args))
 	values := make([]value, len(args))
 	most := 0
 	for k, a := range n.children {
-		shapes[k] = shapeOf(a)
+		shapes[k] = argumentShape(a)
 	}
 	for _, i := range rows {
 		if e.abandoned || e.tooMuch {
@@ -53,7 +77,7 @@ func (n *rowCall) eachRow(e *Eval, args []vec, rows []int32, store func(i int32,
 		e.beginRow()
 		null := false
 		for k := range args {
-			e.valueAt(&values[k], &args[k], shapes[k], i)
+			e.valueAt(&values[k], &args[k], shapes[k], i, !n.scans)
 			null = null || values[k].null
 		}
 		v, err := nullValue, error(nil)
@@ -78,16 +102,9 @@ func (n *rowCall) eachRow(e *Eval, args []vec, rows []int32, store func(i int32,
 // listsByRow is eachRow for a function that returns lists of scalars.
 func (n *rowCall) listsByRow(e *Eval, args []vec, sel []int32) vec {
 	k, rows := n.shape.elem.kind, e.rows(sel)
-	out := listVec(e.positions(e.n), e.positions(e.n), e.newVec(k.lane()))
+	out := listVec(e.positions(e.n), e.positions(e.n), e.emptyVec(k.lane()))
 	elems, count := &out.parts.of[0], int32(0)
-	elems.ints = elems.ints[:0]
-	elems.floats = elems.floats[:0]
-	elems.tri = elems.tri[:0]
-	elems.text = elems.text[:0]
-	if k != kBool {
-		elems.nulls, elems.own = fromPool(&e.bytes, 0), elems.own|ownNulls
-	}
-	if len(rows) > 0 && !slices.ContainsFunc(args, func(a vec) bool { return a.mask != 0 }) {
+	if len(rows) > 0 && allConstant(args) {
 		rows, out.mask = e.rows(nil)[:1], 0 // such as the literal in .sku in ["a", "b"]
 	}
 	n.eachRow(e, args, rows, func(i int32, list value) {
@@ -97,7 +114,9 @@ func (n *rowCall) listsByRow(e *Eval, args []vec, sel []int32) vec {
 		}
 		out.parts.from[i] = count
 		for _, v := range list.elems() {
-			if !v.null && v.k != k.tag() { // the 1 of [1, 2.5] stays an integer until it is taken out
+			if k == kAny {
+				v = e.storable(v)
+			} else if !v.null && v.k != k.tag() { // the 1 of [1, 2.5] stays an integer until it is taken out
 				e.abandoned = true
 			}
 			elems.append(&v)
@@ -120,6 +139,8 @@ func (v *vec) append(x *value) {
 		v.ints = append(v.ints, x.i)
 	case v.floats != nil:
 		v.floats = append(v.floats, x.f)
+	case v.tagged != nil:
+		v.tagged = append(v.tagged, *x)
 	default:
 		v.text = append(v.text, x.s)
 	}

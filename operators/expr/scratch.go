@@ -13,6 +13,9 @@ func (e *Eval) set(out *vec, i int32, v value) {
 		out.ints[i] = v.i
 	case out.floats != nil:
 		out.floats[i] = v.f
+	case out.tagged != nil:
+		v = e.storable(v)
+		out.tagged[i] = v
 	default:
 		out.text[i] = v.s
 	}
@@ -47,6 +50,20 @@ func (e *Eval) newVec(l lane) vec {
 		v.tri = fromPool(&e.bytes, e.n)
 	case laneText:
 		v.text = fromPool(&e.texts, e.n)
+	case laneTagged:
+		v.tagged = fromPool(&e.tags, e.n)
+	}
+	return v
+}
+
+// emptyVec returns a column of the lane without rows, for vec.append.
+func (e *Eval) emptyVec(l lane) vec {
+	rows := e.n
+	e.n = 0
+	v := e.newVec(l)
+	e.n = rows
+	if l != laneTri {
+		v.nulls, v.own = fromPool(&e.bytes, 0), v.own|ownNulls
 	}
 	return v
 }
@@ -63,6 +80,8 @@ func (e *Eval) release(v *vec) {
 			toPool(&e.bytes, v.tri)
 		case v.text != nil:
 			toPool(&e.texts, v.text)
+		case v.tagged != nil:
+			toPool(&e.tags, v.tagged)
 		}
 	}
 	if v.own&ownNulls != 0 {
@@ -83,6 +102,20 @@ func (e *Eval) setNull(v *vec, i int32) {
 		v.nulls, v.own = mask, v.own|ownNulls
 	}
 	v.nulls[i] = 1
+}
+
+// nullExcept makes those rows of sel null that are not among rows.
+func (e *Eval) nullExcept(v *vec, sel, rows []int32) {
+	if len(rows) == len(e.rows(sel)) {
+		return
+	}
+	for _, i := range e.rows(sel) {
+		if len(rows) > 0 && rows[0] == i {
+			rows = rows[1:]
+		} else {
+			e.setNull(v, i)
+		}
+	}
 }
 
 // zeroed returns a mask without nulls.

@@ -77,15 +77,24 @@ func (s *shape) asPart() *shape {
 	return s
 }
 
-// typed reports whether the kind of s and of all its parts is known before a row is seen.
-func (s *shape) typed() bool {
+// fitsVec reports whether a vec can hold values of the shape.
+func (s *shape) fitsVec() bool {
 	switch s.kind {
 	case kList:
-		return s.elem.typed()
+		return s.elem.fitsVec()
 	case kObject:
-		return !s.isMap() && !slices.ContainsFunc(s.fields, func(f field) bool { return !f.typed() })
+		return !s.isMap() && !s.keepsUndeclared && !slices.ContainsFunc(s.fields, func(f field) bool { return !f.fitsVec() })
 	}
-	return s.kind != kAny && s.kind != kNull
+	return s.kind != kNull
+}
+
+// storedLike reports whether a vec of shape s is also one of shape o.
+func (s *shape) storedLike(o *shape) bool {
+	if s == nil || o == nil {
+		return s == o
+	}
+	return s.kind == o.kind && s.elem.storedLike(o.elem) && len(s.fields) == len(o.fields) &&
+		!slices.ContainsFunc(s.fields, func(f field) bool { return !f.storedLike(o.field(f.name)) })
 }
 
 // orNull returns s, nullable if null.

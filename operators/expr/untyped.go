@@ -94,10 +94,6 @@ func (n *untypedCall) typeFor(c *checker, key untypedKey) (node, *Error) {
 	return n.typing(c, args)
 }
 
-func (*untypedCall) columns(*Eval, []int32) vec {
-	panic("expr: an untyped value in Columns mode")
-}
-
 func (n *untypedCall) row(e *Eval, i int32) (value, *Fault) {
 	key, null := untypedKey{call: n}, false
 	for k, a := range n.children {
@@ -113,11 +109,22 @@ func (n *untypedCall) row(e *Eval, i int32) (value, *Fault) {
 	if null {
 		return nullValue, nil
 	}
+	return n.call(e, i, key)
+}
+
+// typedFor is typeFor, once for an Eval.
+func (n *untypedCall) typedFor(e *Eval, key untypedKey) typed {
 	t, ok := e.typed[key]
 	if !ok {
 		t.node, t.err = n.typeFor(&checker{text: e.p.text, opts: n.opts, loose: n.loose}, key)
 		e.typed[key] = t
 	}
+	return t
+}
+
+// call computes row i from the arguments in the call's slots, which are not null.
+func (n *untypedCall) call(e *Eval, i int32, key untypedKey) (value, *Fault) {
+	t := n.typedFor(e, key)
 	if t.err != nil {
 		return nullValue, e.fault(&n.base, t.err.Msg)
 	}

@@ -16,7 +16,7 @@ const (
 //
 //  1. Rows keep their physical index: the value of row i is at i&mask, where
 //     mask is -1 for a column and 0 for a constant, so that one loop serves both.
-//  2. Exactly one of ints, floats, tri, and text is set, by the kind's lane. Text
+//  2. Exactly one of ints, floats, tri, text and tagged is set, by the kind's lane. Text
 //     is views (text) or Arrow's layout (off and data), never both. Lists and objects
 //     have parts instead.
 //  3. nulls is nil if no row is null, else 1 for null rows. In tri, null is a third
@@ -32,6 +32,7 @@ type vec struct {
 	floats []float64
 	tri    []uint8
 	text   []string
+	tagged []value
 	off    []int32
 	data   []byte
 	nulls  []uint8

@@ -1,0 +1,198 @@
+package expr
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// The column forms of array functions. Most only compute positions, and so work for elements of any shape.
+
+// pickLists returns a list of elements of elems, whose kind is k, for each of rows. pick appends their positions.
+// The other rows of sel are null.
+func (e *Eval) pickLists(elems *vec, k kind, sel, rows []int32, pick func(at []int32, i int32) []int32) vec {
+	from, to := e.positions(e.n), e.positions(e.n)
+	at, longest := fromPool(&e.sels, 0), 0
+	for _, i := range rows {
+		from[i] = int32(len(at))
+		if at = pick(at, i); len(at) > maxCells {
+			break
+		}
+		to[i], longest = int32(len(at)), max(longest, len(at)-int(from[i]))
+	}
+	if !e.charge(longest, len(at)) {
+		rows, at = nil, at[:0]
+	}
+	n := e.n
+	e.n = len(at)
+	out := listVec(from, to, e.hold(e.take(elems, k, at, nil)))
+	e.n = n
+	toPool(&e.sels, at)
+	e.nullExcept(&out, sel, rows)
+	return e.hold(out)
+}
+
+func appendRange(at []int32, from, to int32) []int32 {
+	for ; from < to; from++ {
+		at = append(at, from)
+	}
+	return at
+}
+
+func reverseColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
+	lists := &args[0]
+	return e.pickLists(&lists.parts.of[0], n.shape.elem.kind, sel, e.notNull(lists, e.rows(sel)), func(at []int32, i int32) []int32 {
+		for from, to := lists.bounds(i); to > from; to-- {
+			at = append(at, to-1)
+		}
+		return at
+	})
+}
+
+func flattenColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
+	outer, inner := &args[0], &args[0].parts.of[0]
+	longest := int32(0)
+	out := e.pickLists(&inner.parts.of[0], n.shape.elem.kind, sel, e.notNull(outer, e.rows(sel)), func(at []int32, i int32) []int32 {
+		j, end := outer.bounds(i)
+		for longest = max(longest, end-j); j < end && len(at) <= maxCells; j++ {
+			if !inner.isNull(j) {
+				from, to := inner.bounds(j)
+				at = appendRange(at, from, to)
+			}
+		}
+		return at
+	})
+	e.charge(int(longest), 0)
+	return out
+}
+
+func sliceColumns(e *Eval, _ *rowCall, args []vec, sel []int32) vec {
+	lists, rows := &args[0], e.rows(sel)
+	for k := range args {
+		rows = e.notNull(&args[k], rows)
+	}
+	out := listVec(e.positions(e.n), e.positions(e.n), lists.parts.of[0])
+	for _, i := range rows {
+		start, end := lists.bounds(i)
+		from, to := sliceBounds(int64(end-start), args[1].ints[i&args[1].mask], args[2].ints[i&args[2].mask])
+		out.parts.from[i], out.parts.to[i] = start+int32(from), start+int32(to)
+	}
+	e.nullExcept(&out, sel, rows)
+	return e.hold(out)
+}
+
+func sortByColumns(descending bool) reducer {
+	return func(e *Eval, n *closureCall, f *flatLists) vec {
+		keyKind := argumentShape(n.body).kind
+		var a, b value
+		return e.pickLists(&f.elems, n.elem.kind, f.rows, f.rows, func(at []int32, i int32) []int32 {
+			start := len(at)
+			at = appendRange(at, f.from[i], f.to[i])
+			slices.SortStableFunc(at[start:], func(x, y int32) int {
+				f.values.taggedAt(&a, keyKind, x)
+				f.values.taggedAt(&b, keyKind, y)
+				c, err := e.compareKeys(&a, &b, descending)
+				if err != nil {
+					e.mark(i)
+				}
+				return c
+			})
+			return at
+		})
+	}
+}
+
+// splitColumns is split without a limit.
+func splitColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
+	if allConstant(args) {
+		return n.listsByRow(e, args, sel)
+	}
+	rows := e.notNull(&args[1], e.notNull(&args[0], e.rows(sel)))
+	from, to := e.positions(e.n), e.positions(e.n)
+	parts, longest := fromPool(&e.texts, 0), 0
+	for _, i := range rows {
+		from[i] = int32(len(parts))
+		if parts = appendParts(parts, args[0].str(i), args[1].str(i)); len(parts) > maxCells {
+			break
+		}
+		to[i], longest = int32(len(parts)), max(longest, len(parts)-int(from[i]))
+	}
+	if !e.charge(longest, len(parts)) {
+		rows = nil
+	}
+	out := listVec(from, to, e.hold(vec{mask: -1, own: ownValues, text: parts}))
+	e.nullExcept(&out, sel, rows)
+	return e.hold(out)
+}
+
+// appendParts appends the parts of s between separators, or its characters if sep is empty. It stops beyond maxCells.
+func appendParts(parts []string, s, sep string) []string {
+	for len(parts) <= maxCells && (s != "" || sep != "") {
+		_, end := utf8.DecodeRuneInString(s)
+		if sep != "" {
+			end = strings.Index(s, sep)
+		}
+		if end < 0 {
+			return append(parts, s)
+		}
+		parts, s = append(parts, s[:end]), s[end+len(sep):]
+	}
+	return parts
+}
+
+// joinColumns is join of typed strings with a separator.
+func joinColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
+	lists, elems := &args[0], &args[0].parts.of[0]
+	return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
+		dst, sep := e.arena, args[1].str(i)
+		from, to := lists.bounds(i)
+		e.steps = int(to - from)
+		for j := from; j < to; j++ {
+			if elems.isNull(j) {
+				return nullValue, true
+			}
+			if j > from {
+				dst = append(dst, sep...)
+			}
+			if dst = append(dst, elems.str(j)...); len(dst)-len(e.arena) > MaxValueBytes {
+				return nullValue, false
+			}
+		}
+		return value{s: e.added(dst)}, true
+	})
+}
+
+// accumulate is the column form of reduce. Round k evaluates the closure for element k of each list that has one.
+func (n *closureCall) accumulate(e *Eval, list *vec, f *flatLists, longest int) {
+	// A round can take as long for one row as for all, so a few long lists are better left to the interpreter.
+	if e.abandoned = e.abandoned || longest*e.n > maxIdleCells*(f.total+e.n); !e.charge(0, longest*e.n) {
+		f.rows = f.rows[:0]
+	}
+	acc := e.newVec(n.acc.kind.lane())
+	e.scatter(&acc, &e.vars[n.acc.slot], f.rows)
+	rows, at := append(e.positions(e.n)[:0], f.rows...), e.positions(e.n)
+	index := []int64{0}
+	e.vars[n.slot+1] = vec{ints: index}
+	for ; ; index[0]++ {
+		rows = slices.DeleteFunc(rows, func(i int32) bool {
+			from, to := list.bounds(i)
+			at[i] = from + int32(index[0])
+			return at[i] >= to
+		})
+		if len(rows) == 0 {
+			break
+		}
+		e.vars[n.acc.slot] = acc
+		e.vars[n.slot] = e.hold(e.take(&list.parts.of[0], n.elem.kind, at, rows))
+		v := e.hold(n.body.columns(e, rows))
+		v = e.recast(&v, n.body.info().t.kind, n.acc.kind, rows)
+		e.scatter(&acc, &v, rows)
+	}
+	f.values = e.hold(acc)
+	e.vars[n.acc.slot] = f.values
+}
+
+// maxIdleCells is how many rows the rounds of accumulate may pass for each element.
+const maxIdleCells = 32
+
+func accumulatedColumns(_ *Eval, _ *closureCall, f *flatLists) vec { return f.values }

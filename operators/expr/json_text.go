@@ -1,0 +1,118 @@
+package expr
+
+import (
+	"fmt"
+
+	"github.com/expr-lang/expr/ast"
+)
+
+// string([x]) is the only way to the JSON text of any value, null included. SQL reads its start to learn the type of x,
+// and its inside to get the text of x. This file lets such expressions write only what they read.
+
+// jsonText says that a call returns the JSON text of its argument.
+type jsonText struct {
+	bracketed bool // as the one element of an array
+	opening   bool // only up to the first character of the argument's text
+}
+
+// call returns the call that writes the text of x, with the type and position of like.
+func (t jsonText) call(x, like node) node {
+	i := like.info()
+	n := &rowCall{rowOnly: newRowOnly(shapeOf(like), span{i.from, i.to}, x), fn: t.write, text: &t, scans: true}
+	if t.opening {
+		n.whole = func(e *Eval, n *rowCall, args []vec, sel []int32) vec {
+			return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
+				if args[0].tagged == nil || args[0].isNull(i) {
+					return nullValue, false
+				}
+				s := t.openingOf(args[0].tagged[i&args[0].mask].k)
+				return value{s: s}, s != ""
+			})
+		}
+	}
+	return n
+}
+
+// openingOf returns the opening of any value of kind k, or "" if it depends on the value.
+func (t jsonText) openingOf(k kind) string {
+	switch k {
+	case kList:
+		return "[["[b2i(!t.bracketed):]
+	case kObject:
+		return "[{"[b2i(!t.bracketed):]
+	case kString:
+		return `["`[b2i(!t.bracketed):]
+	}
+	return ""
+}
+
+func (t jsonText) write(e *Eval, args []value) (value, error) {
+	if s := t.openingOf(args[0].k); t.opening && s != "" && !args[0].null {
+		return value{k: kString, s: s}, nil
+	}
+	text, err := appendJSON(append(e.json[:0], '['), &args[0])
+	if err != nil {
+		return nullValue, err
+	}
+	e.json = append(text, ']')
+	switch {
+	case t.opening:
+		text = text[b2i(!t.bracketed):2]
+	case t.bracketed:
+		text = e.json
+	default:
+		text = text[1:]
+	}
+	return value{k: kString, s: e.added(append(e.arena, text...))}, e.workEach(len(text), costCall)
+}
+
+// asJSONText returns what n writes and of which value, or nil if n is not such a call.
+func asJSONText(n node) (*jsonText, node) {
+	if call, ok := n.(*rowCall); ok && call.text != nil {
+		return call.text, call.children[0]
+	}
+	return nil, nil
+}
+
+// stringOfNested types string(x) of a list or an object.
+func (c *checker) stringOfNested(x node, at span) node {
+	out := c.toJSON(x, kString, at, appendJSON)
+	if parts := argumentsOf(x, "[]"); len(parts) == 1 {
+		return jsonText{bracketed: true}.call(parts[0], out)
+	}
+	return out
+}
+
+// startOf returns a node whose text begins with the same characters as that of n. The rest may be missing.
+func startOf(n node, characters int64) node {
+	t, x := asJSONText(n)
+	if t == nil || characters > int64(1+b2i(t.bracketed)) {
+		return n
+	}
+	return jsonText{bracketed: t.bracketed, opening: true}.call(x, n)
+}
+
+// startForSubstr returns the first argument of substr, cut to what the others select if they are constants.
+func startForSubstr(args []node) node {
+	from, knowsFrom := constOf(args[1])
+	n, knowsN := constOf(args[2])
+	if !knowsFrom || !knowsN || from.i < 0 || n.i < 0 || from.i+n.i < 0 {
+		return args[0]
+	}
+	return startOf(args[0], from.i+n.i)
+}
+
+// letJSONText types a let whose value is the JSON text of some x. It returns nil if that gains nothing.
+func (c *checker) letJSONText(n *ast.VariableDeclaratorNode, val node) (node, *Error) {
+	t, x := asJSONText(val)
+	if t == nil {
+		return nil, nil
+	}
+	switch {
+	case t.bracketed && !t.opening && isWalkable(n.Expr) && n.Expr.String() == fmt.Sprintf("substr(%s, 1, len(%[1]s) - 2)", n.Name):
+		return jsonText{}.call(x, val), nil
+	case !t.bracketed && len(x.info().children) == 0: // each mention writes what it needs, and most rows need little
+		return c.inScope(letVar{name: n.Name, inClosure: len(c.closures) > 0, bind: func(int, int) node { return val }}, n.Expr)
+	}
+	return nil, nil
+}
