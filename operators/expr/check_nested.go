@@ -153,7 +153,7 @@ func (c *checker) checkPart(n *ast.MemberNode, x, key node) (_ node, err *Error)
 	if err != nil {
 		return nil, err
 	}
-	return withColumns(c.strictCall(out.orUntyped(), spanOf(n), part, x, key), whole), nil
+	return shortPart(withColumns(c.strictCall(out.orUntyped(), spanOf(n), part, x, key), whole), x, key), nil
 }
 
 // orUntyped returns s, unless it is the type of nil, which no computed value has.

@@ -431,8 +431,13 @@ func average(of func(numbers []float64) (sum float64, count int)) func(*checker,
 			}
 			numbers := fromPool(&e.floats, len(values))
 			defer toPool(&e.floats, numbers)
-			for i, v := range values {
-				if v, err = v.as(k); err != nil || v.null {
+			for i := range values {
+				v := &values[i]
+				if v.k == kInt && k == kFloat && !v.null {
+					numbers[i] = float64(v.i)
+					continue
+				}
+				if *v, err = v.as(k); err != nil || v.null {
 					return nullValue, err
 				}
 				numbers[i] = v.f

@@ -143,22 +143,24 @@ func appendParts(parts []string, s, sep string) []string {
 // joinColumns is join of typed strings with a separator.
 func joinColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 	lists, elems := &args[0], &args[0].parts.of[0]
-	return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
+	return n.scalarsByRow(e, args, sel, func(i int32, result *value) bool {
 		dst, sep := e.arena, args[1].str(i)
 		from, to := lists.bounds(i)
 		e.steps = int(to - from)
 		for j := from; j < to; j++ {
 			if elems.isNull(j) {
-				return nullValue, true
+				result.null = true
+				return true
 			}
 			if j > from {
 				dst = append(dst, sep...)
 			}
 			if dst = append(dst, elems.str(j)...); len(dst)-len(e.arena) > MaxValueBytes {
-				return nullValue, false
+				return false
 			}
 		}
-		return value{s: e.added(dst)}, true
+		result.null, result.s = false, e.added(dst)
+		return true
 	})
 }
 

@@ -136,7 +136,7 @@ func textToInt(s string) (int64, error) {
 	case scalar.ErrAmbiguous:
 		return 0, errAmbiguous("int", s)
 	}
-	return 0, failedIn("int", "%q is not an integer", clip(s, 40))
+	return 0, failedOnText("int", s, "is not an integer")
 }
 
 func textToFloat(s string) (float64, error) {
@@ -146,14 +146,14 @@ func textToFloat(s string) (float64, error) {
 	case nil:
 		return x, nil
 	case scalar.ErrRange:
-		return 0, failedIn("float", "%q is beyond the range of float64", clip(s, 40))
+		return 0, failedOnText("float", s, "is beyond the range of float64")
 	case scalar.ErrAmbiguous:
 		return 0, errAmbiguous("float", s)
 	}
 	if x, err := strconv.ParseFloat(s, 64); err == nil { // hexadecimal, which no format reads
 		return x, nil
 	}
-	return 0, failedIn("float", "%q is not a number", clip(s, 40))
+	return 0, failedOnText("float", s, "is not a number")
 }
 
 func errAmbiguous(function, s string) error {
@@ -163,7 +163,7 @@ func errAmbiguous(function, s string) error {
 func textToBool(s string) (uint8, error) {
 	b, ok := scalar.Bool(scalar.Text(s))
 	if !ok {
-		return 0, failedIn("bool", "%q is neither true nor false", clip(s, 40))
+		return 0, failedOnText("bool", s, "is neither true nor false")
 	}
 	return uint8(b2i(b)), nil
 }

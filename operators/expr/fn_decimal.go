@@ -74,7 +74,7 @@ func textToUnits(s string, scale uint8) (int64, error) {
 	if err == scalar.ErrAmbiguous {
 		return 0, errAmbiguous("decimal", s)
 	} else if err != nil {
-		return 0, failedIn("decimal", "%q is not a number", clip(s, 40))
+		return 0, failedOnText("decimal", s, "is not a number")
 	}
 	n, _ := readNumeral(view(digits, 0, int32(len(digits))))
 	return n.units(scale)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/internal/text/scalar"
 )
 
@@ -32,7 +33,8 @@ var (
 )
 
 func validJSON(s string) (string, error) {
-	if !json.Valid(scalar.Text(s)) {
+	// ValidEnd is quicker, but refuses white space around the value, very deep values and invalid UTF-8.
+	if text := scalar.Text(s); (s == "" || jsonscan.ValidEnd(text, 0) != len(s)) && !json.Valid(text) {
 		return "", errNotJSON
 	}
 	return s, nil
@@ -41,34 +43,52 @@ func validJSON(s string) (string, error) {
 // member returns the value of the first member with that name; null if there is none, or it
 // is null, or j is not an object.
 func member(j, name string) (string, error) {
-	val, err := rawMember(j, name)
+	start, err := memberStart(j, name)
 	if err != nil {
 		return "", err
 	}
-	return notJSONNull(val)
+	end, ok := valueEnd(scalar.Text(j), start)
+	if !ok {
+		return "", errBadJSON
+	}
+	return notJSONNull(j[start:end])
 }
 
-// rawMember is like member, but returns a JSON null as its text.
-func rawMember(j, name string) (string, error) {
-	sc := jsonCursor{text: j}
-	sc.space()
-	if !sc.take('{') {
-		return "", errNull
+// memberStart returns the position of the value of the first member with that name, or errNull.
+// Every path into JSON runs this loop, so it does without a jsonCursor.
+func memberStart(j, name string) (int, error) {
+	text := scalar.Text(j)
+	at := jsonscan.SkipSpace(text, 0)
+	if at == len(j) || j[at] != '{' {
+		return 0, errNull
 	}
-	for sc.more('}') {
-		key, ok := sc.key()
-		if !ok {
-			return "", errBadJSON
+	for first := true; ; first = false {
+		if at = jsonscan.SkipSpace(text, at+1); first && at < len(j) && j[at] == '}' {
+			return 0, errNull
 		}
-		val, ok := sc.value()
-		if !ok {
-			return "", errBadJSON
+		if at == len(j) || j[at] != '"' {
+			return 0, errBadJSON
 		}
-		if sameKey(key, name) {
-			return val, nil
+		end := jsonscan.SkipString(text, at+1)
+		colon := jsonscan.SkipSpace(text, end)
+		if end == 0 || colon == len(j) || j[colon] != ':' {
+			return 0, errBadJSON
+		}
+		start := jsonscan.SkipSpace(text, colon+1)
+		if start == len(j) {
+			return 0, errBadJSON
+		}
+		if sameKey(j[at:end], name) {
+			return start, nil
+		}
+		end, ok := valueEnd(text, start)
+		switch at = jsonscan.SkipSpace(text, end); {
+		case !ok || at == len(j) || j[at] != ',' && j[at] != '}':
+			return 0, errBadJSON
+		case j[at] == '}':
+			return 0, errNull
 		}
 	}
-	return "", sc.missing()
 }
 
 // element returns element i of an array; negative counts from the end. Null if there is

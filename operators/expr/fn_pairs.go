@@ -18,21 +18,25 @@ func init() {
 			if err != nil {
 				return nil, err
 			}
-			return c.strictCall(mapOf(plain(kString)), spanOf(cl.at), parsePairs, args...), nil
+			return named("parse_kv", c.strictCall(mapOf(plain(kString)), spanOf(cl.at), parsePairs, args...)), nil
 		},
 	}})
 }
 
 var errNoSeparator = errors.New("parse_kv: a separator is empty")
 
-func parsePairs(e *Eval, args []value) (value, error) {
-	texts := [...]string{"", " ", "="}
+// separators returns what stands between two pairs and within one, from the optional arguments.
+func separators(args []value) (between, assign string) {
+	texts := [...]string{" ", "="}
 	for i := range args {
 		texts[i] = args[i].s
 	}
-	s := texts[0]
-	between := texts[1]
-	assign := texts[2]
+	return texts[0], texts[1]
+}
+
+func parsePairs(e *Eval, args []value) (value, error) {
+	s := args[0].s
+	between, assign := separators(args[1:])
 	if between == "" || assign == "" {
 		return nullValue, errNoSeparator
 	}
@@ -42,22 +46,59 @@ func parsePairs(e *Eval, args []value) (value, error) {
 	}
 	names, values := fromSlab(&e.names, most)[:0], fromSlab(&e.values, most)[:0]
 	for s != "" {
-		part, rest, _ := strings.Cut(s, between)
-		key, text, ok := strings.Cut(part, assign)
-		text = strings.TrimLeft(text, " \t")
-		quoted := s[len(part)-len(text):]
-		if strings.HasPrefix(text, `"`) {
-			text, rest = e.unquote(quoted[1:])
-			_, rest, _ = strings.Cut(rest, between)
-		} else {
-			text = strings.TrimSpace(text)
-		}
-		key, s = strings.TrimSpace(key), rest
-		if ok && key != "" {
+		var key, text string
+		if key, text, s = e.nextPair(s, between, assign); key != "" {
 			names, values = append(names, key), append(values, value{k: kString, s: text})
 		}
 	}
 	return e.objectValue(names, values), nil
+}
+
+// nextPair reads the first part of s. The key is empty if the part is to be skipped.
+func (e *Eval) nextPair(s, between, assign string) (key, text, rest string) {
+	part, rest, _ := strings.Cut(s, between)
+	key, text, ok := strings.Cut(part, assign)
+	if !ok {
+		return "", "", rest
+	}
+	for text != "" && (text[0] == ' ' || text[0] == '\t') {
+		text = text[1:]
+	}
+	if strings.HasPrefix(text, `"`) {
+		text, rest = e.unquote(s[len(part)-len(text)+1:])
+		_, rest, _ = strings.Cut(rest, between)
+	} else {
+		text = strings.TrimSpace(text)
+	}
+	return strings.TrimSpace(key), text, rest
+}
+
+// pairColumns returns the column form of parse_kv(s, args...)[name], or nil unless the separators are constants.
+func pairColumns(args []node, name string) converter {
+	consts := make([]value, len(args))
+	for i, a := range args {
+		consts[i], _ = constOf(a)
+	}
+	between, assign := separators(consts)
+	if between == "" || assign == "" || name == "" {
+		return nil
+	}
+	return func(e *Eval, v *vec, sel []int32) vec {
+		out, longest := e.newVec(laneText), 0
+		rows := e.notNull(v, e.rows(sel))
+		e.nullExcept(&out, sel, rows)
+		for _, i := range rows {
+			s, key := v.str(i), ""
+			for longest = max(longest, len(s)); s != "" && key != name; {
+				key, out.text[i], s = e.nextPair(s, between, assign)
+			}
+			if key != name {
+				e.setNull(&out, i)
+			}
+		}
+		e.charge(stepsPerByte*(longest+1), 0)
+		return out
+	}
 }
 
 // unquote returns the text up to the closing quote, or all of it, and what follows.

@@ -68,9 +68,20 @@ func (s *jsonCursor) str() (string, bool) {
 // value returns the raw value at the cursor.
 func (s *jsonCursor) value() (string, bool) {
 	from := s.at
-	end, err := jsonscan.SkipDeepValue(scalar.Text(s.text), from, math.MaxInt)
+	end, ok := valueEnd(scalar.Text(s.text), from)
 	s.at = end
-	return s.text[from:end], err == nil
+	return s.text[from:end], ok
+}
+
+// valueEnd returns the position after the value that begins at from.
+func valueEnd(text []byte, from int) (int, bool) {
+	if from < len(text) && text[from] != '{' && text[from] != '[' {
+		if end := jsonscan.SkipPlain(text, from); end > 0 {
+			return end, true
+		}
+	}
+	end, err := jsonscan.SkipDeepValue(text, from, math.MaxInt)
+	return end, err == nil
 }
 
 // key returns the name of the member at the cursor with its quotes, and steps to its value.
@@ -102,8 +113,11 @@ func trimJSON(j string) string {
 // sameKey compares a quoted key with a name.
 func sameKey(quoted, name string) bool {
 	raw := quoted[1 : len(quoted)-1]
-	if strings.IndexByte(raw, '\\') < 0 {
-		return raw == name
+	switch {
+	case len(raw) <= len(name): // an escape is longer than its character
+		return raw == name && strings.IndexByte(raw, '\\') < 0
+	case name != "" && raw[0] != name[0] && raw[0] != '\\', strings.IndexByte(raw, '\\') < 0:
+		return false
 	}
 	decoded, err := unquoteJSON(nil, quoted)
 	return err == nil && string(decoded) == name

@@ -20,85 +20,97 @@ func (m *rowMemory) decodeJSON(j string) (value, error) {
 	}
 	m.openValues, m.openNames = m.openValues[:0], m.openNames[:0]
 	sc := jsonCursor{text: j}
-	v, err := sc.decode(m, 0)
-	if err == nil {
-		m.decodedText, m.decoded = j, v
+	if err := sc.decode(m, 0); err != nil {
+		return nullValue, err
 	}
-	return v, err
+	m.decodedText, m.decoded = j, m.openValues[0]
+	return m.decoded, nil
 }
 
-func (s *jsonCursor) decode(m *rowMemory, depth int) (v value, err error) {
+// decode appends the value at the cursor to m.openValues.
+func (s *jsonCursor) decode(m *rowMemory, depth int) error {
 	s.space()
-	from := s.at
 	switch {
 	case depth > maxJSONDepth:
-		return nullValue, errBadJSON
+		return errBadJSON
 	case s.take('['):
-		v, err = s.decodeParts(m, ']', depth)
+		return s.decodeParts(m, ']', depth)
 	case s.take('{'):
-		v, err = s.decodeParts(m, '}', depth)
-	default:
-		text, ok := s.value()
-		if !ok {
-			return nullValue, errBadJSON
-		}
-		return decodeScalar(text)
+		return s.decodeParts(m, '}', depth)
 	}
-	v.s = s.text[from:s.at]
-	return v, err
+	text, ok := s.value()
+	if !ok {
+		return errBadJSON
+	}
+	m.openValues = append(m.openValues, nullValue)
+	return m.openValues[len(m.openValues)-1].decodeScalar(text)
 }
 
-// decodeParts reads the rest of an array or object.
-func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) (value, error) {
-	firstName, first := len(m.openNames), len(m.openValues)
+// decodeParts is decode for an array or an object, after its bracket.
+func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) error {
+	from, firstName, first := s.at-1, len(m.openNames), len(m.openValues)
 	for s.begun = false; s.more(end); s.begun = true {
 		if end == '}' {
 			name, ok := s.name()
 			if !ok {
-				return nullValue, errBadJSON
+				return errBadJSON
 			}
 			m.openNames = append(m.openNames, name)
 		}
-		v, err := s.decode(m, depth+1)
-		if err != nil {
-			return nullValue, err
+		if err := s.decode(m, depth+1); err != nil {
+			return err
 		}
-		m.openValues = append(m.openValues, v)
 	}
 	names, values := m.openNames[firstName:], m.openValues[first:]
 	m.openNames, m.openValues = m.openNames[:firstName], m.openValues[:first]
 	switch {
 	case s.bad:
-		return nullValue, errBadJSON
+		return errBadJSON
 	case end == '}':
-		return m.objectValue(names, values), nil
+		m.openValues = append(m.openValues, m.objectValue(names, values))
+	default:
+		m.openValues = append(m.openValues, m.listValue(cloneInSlab(&m.values, values)))
 	}
-	return m.listValue(cloneInSlab(&m.values, values)), nil
+	m.openValues[first].s = s.text[from:s.at]
+	return nil
 }
 
-func decodeScalar(text string) (value, error) {
+// decodeScalar makes v the tagged value of JSON that is neither an array nor an object. After an error v is null.
+func (v *value) decodeScalar(text string) (err error) {
+	*v = value{}
 	switch {
-	case text == "null":
-		return nullValue, nil
-	case text == "true" || text == "false":
-		return boolValue(text == "true"), nil
 	case text[0] == '"':
-		s, err := decodeString(text)
-		return value{k: kString, s: s}, err
+		v.k = kString
+		v.s, err = decodeString(text)
+	case text == "null":
+		v.null = true
+	case text == "true" || text == "false":
+		v.setBool(text == "true")
+	default:
+		err = v.decodeNumber(text)
 	}
+	if err != nil {
+		*v = nullValue
+	}
+	return err
+}
+
+func (v *value) decodeNumber(text string) (err error) {
 	if i, end := jsonscan.ShortDigits(scalar.Text(text), 0); end == len(text) {
-		return value{k: kInt, i: i}, nil
+		v.k, v.i = kInt, i
+		return nil
 	}
-	if !strings.ContainsAny(text, ".eE") {
+	if strings.IndexByte(text, '.') < 0 && !strings.ContainsAny(text, "eE") {
 		if i, err := strconv.ParseInt(text, 10, 64); err == nil {
-			return value{k: kInt, i: i}, nil
+			v.k, v.i = kInt, i
+			return nil
 		}
 	}
-	f, err := strconv.ParseFloat(text, 64)
-	if err != nil && !errors.Is(err, strconv.ErrRange) { // beyond float64 it is an infinity
-		return nullValue, errBadJSON
+	v.k, v.s = kFloat, text
+	if v.f, err = strconv.ParseFloat(text, 64); err != nil && !errors.Is(err, strconv.ErrRange) { // beyond float64 it is an infinity
+		return errBadJSON
 	}
-	return value{k: kFloat, f: f, s: text}, nil
+	return nil
 }
 
 // decodeString returns the text of a quoted JSON string.

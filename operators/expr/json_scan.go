@@ -2,7 +2,6 @@ package expr
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/presence"
 )
@@ -12,34 +11,33 @@ import (
 // maxScanDepth bounds how often appendScanned passes over the same text.
 const maxScanDepth = 16
 
-// undecoded returns JSON as a tagged value, of which an array or an object has only its text.
-func undecoded(j string) (value, error) {
+// scan makes v the tagged value of some JSON, of which an array or an object has only its text. After an error v is null.
+func (v *value) scan(j string) error {
 	switch j = trimJSON(j); {
 	case j == "" || j == `"`:
-		return nullValue, errBadJSON
+		*v = nullValue
+		return errBadJSON
 	case j[0] == '[':
-		return value{k: kList, s: j}, nil
+		*v = value{k: kList, s: j}
 	case j[0] == '{':
-		return value{k: kObject, s: j}, nil
+		*v = value{k: kObject, s: j}
+	default:
+		return v.decodeScalar(j)
 	}
-	return decodeScalar(j)
+	return nil
 }
 
 func (v *value) isUndecoded() bool { return v.x == nil && v.k.nested() && !v.null }
 
-// eachElement passes the elements of an undecoded array to yield, until that returns false. It reports whether v is an
+// eachElement passes the texts of the elements of an undecoded array to yield, until that returns false. It reports whether v is an
 // array whose end was reached.
-func eachElement(v *value, yield func(value) bool) bool {
+func eachElement(v *value, yield func(text string) bool) bool {
 	if v.k != kList {
 		return false
 	}
 	sc := jsonCursor{text: v.s, at: 1}
 	for sc.more(']') {
-		text, ok := sc.value()
-		if !ok {
-			return false
-		}
-		if elem, err := undecoded(text); err != nil || !yield(elem) {
+		if text, ok := sc.value(); !ok || !yield(text) {
 			return false
 		}
 	}
@@ -51,8 +49,8 @@ type rawPart struct{ name, text string }
 
 // appendScanned is appendJSON for the text of a value. depth counts the arrays and objects around it.
 func appendScanned(dst []byte, text string, depth int) ([]byte, error) {
-	v, err := undecoded(text)
-	switch {
+	var v value
+	switch err := v.scan(text); {
 	case err != nil:
 		return nil, err
 	case !v.isUndecoded() || len(dst) > MaxValueBytes:
@@ -111,7 +109,7 @@ func appendRawParts(parts []rawPart, v *value) ([]rawPart, error) {
 		return nil, errBadJSON
 	}
 	if v.k == kObject {
-		slices.SortStableFunc(parts, func(a, b rawPart) int { return strings.Compare(a.name, b.name) })
+		slices.SortStableFunc(parts, func(a, b rawPart) int { return compareNames(a.name, b.name) })
 		parts = slices.CompactFunc(parts, func(a, b rawPart) bool { return a.name == b.name })
 	}
 	return parts, nil

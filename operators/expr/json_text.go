@@ -19,14 +19,14 @@ type jsonText struct {
 func (t jsonText) call(x, like node) node {
 	i := like.info()
 	n := &rowCall{rowOnly: newRowOnly(shapeOf(like), span{i.from, i.to}, x), fn: t.write, text: &t, scans: true}
-	if t.opening {
+	if k := argumentShape(x).kind; !k.nested() {
 		n.whole = func(e *Eval, n *rowCall, args []vec, sel []int32) vec {
-			return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
-				if args[0].tagged == nil || args[0].isNull(i) {
-					return nullValue, false
-				}
-				s := t.openingOf(args[0].tagged[i&args[0].mask].k)
-				return value{s: s}, s != ""
+			var part value
+			return n.scalarsByRow(e, args, sel, func(i int32, result *value) bool {
+				args[0].taggedAt(&part, k, i)
+				var err error
+				result.s, err = t.of(e, &part)
+				return err == nil
 			})
 		}
 	}
@@ -47,12 +47,18 @@ func (t jsonText) openingOf(k kind) string {
 }
 
 func (t jsonText) write(e *Eval, args []value) (value, error) {
-	if s := t.openingOf(args[0].k); t.opening && s != "" && !args[0].null {
-		return value{k: kString, s: s}, nil
+	s, err := t.of(e, &args[0])
+	return value{k: kString, s: s}, err
+}
+
+// of returns the text for a tagged value.
+func (t jsonText) of(e *Eval, v *value) (string, error) {
+	if s := t.openingOf(v.k); t.opening && s != "" && !v.null {
+		return s, nil
 	}
-	text, err := appendJSON(append(e.json[:0], '['), &args[0])
+	text, err := appendJSON(append(e.json[:0], '['), v)
 	if err != nil {
-		return nullValue, err
+		return "", err
 	}
 	e.json = append(text, ']')
 	switch {
@@ -63,7 +69,7 @@ func (t jsonText) write(e *Eval, args []value) (value, error) {
 	default:
 		text = text[1:]
 	}
-	return value{k: kString, s: e.added(append(e.arena, text...))}, e.workEach(len(text), costCall)
+	return e.added(append(e.arena, text...)), e.workEach(len(text), costCall)
 }
 
 // asJSONText returns what n writes and of which value, or nil if n is not such a call.

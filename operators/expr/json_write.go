@@ -71,9 +71,10 @@ func appendJSONFloat(dst []byte, v *value) ([]byte, error) {
 // appendJSONParts writes an array, or with names an object.
 func appendJSONParts(dst []byte, brackets string, x *composite, write func([]byte, *value) ([]byte, error)) (_ []byte, err error) {
 	dst = append(dst, brackets[0])
-	start := len(dst)
+	start, inline := len(dst), x.inlineAt()
+	_, mayHide := x.absent()
 	for i := range x.values {
-		if x.hides(i) || x.isInline(i) {
+		if mayHide && x.hides(i) || i == inline {
 			continue
 		}
 		if len(dst) > start {
@@ -89,8 +90,8 @@ func appendJSONParts(dst []byte, brackets string, x *composite, write func([]byt
 			return nil, err
 		}
 	}
-	if i := x.inlineAt(); i >= 0 {
-		if dst, err = x.appendUndeclared(dst, i); err != nil {
+	if inline >= 0 {
+		if dst, err = x.appendUndeclared(dst, inline); err != nil {
 			return nil, err
 		}
 	}

@@ -44,13 +44,21 @@ func (m *rowMemory) objectValue(names []string, values []value) value {
 	for i := range names {
 		m.order = append(m.order, i)
 	}
-	slices.SortStableFunc(m.order, func(a, b int) int { return strings.Compare(names[a], names[b]) })
+	slices.SortStableFunc(m.order, func(a, b int) int { return compareNames(names[a], names[b]) })
 	order := slices.CompactFunc(m.order, func(a, b int) bool { return names[a] == names[b] })
 	o := m.compositeValue(kObject, fromSlab(&m.names, len(order)), fromSlab(&m.values, len(order)))
 	for to, from := range order {
 		o.x.names[to], o.x.values[to] = names[from], values[from]
 	}
 	return o
+}
+
+// compareNames is strings.Compare without a call for most pairs of names.
+func compareNames(a, b string) int {
+	if a != "" && b != "" && a[0] != b[0] {
+		return int(a[0]) - int(b[0])
+	}
+	return strings.Compare(a, b)
 }
 
 // tagged returns a value of static kind k with its tag. It decodes JSON.

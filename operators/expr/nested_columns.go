@@ -87,23 +87,19 @@ func scanPartColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 	if keyKind.nested() {
 		return n.scalarsByRow(e, args, sel, nil)
 	}
-	return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
+	return n.scalarsByRow(e, args, sel, func(i int32, result *value) bool {
 		var key value
 		args[1].taggedAt(&key, keyKind, i)
 		text, err := "", errBadJSON
 		switch x := &args[0].tagged[i&args[0].mask]; {
 		case x.k == kObject && key.k == kString:
 			if text, err = member(x.s, key.s); err == errNull {
-				return nullValue, true
+				text, err = "null", nil
 			}
 		case x.k == kList && key.k == kInt:
 			text, err = element(x.s, key.i)
 		}
-		if err != nil {
-			return nullValue, false
-		}
-		v, err := undecoded(text)
-		return v, err == nil
+		return err == nil && result.scan(text) == nil
 	})
 }
 
@@ -128,18 +124,22 @@ func equalColumns(not bool, l, r *shape) columnFunc {
 	if l.kind.nested() || r.kind.nested() {
 		return nil
 	}
+	if !lists && l.kind == r.kind && (l.kind == kString || l.kind.lane() == laneInt) {
+		return equalCellColumns(not)
+	}
 	return func(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 		var a, b value
 		x, y := &args[0], &args[1]
-		return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
+		return n.scalarsByRow(e, args, sel, func(i int32, result *value) bool {
 			if !lists {
 				x.taggedAt(&a, l.kind, i)
 				y.taggedAt(&b, r.kind, i)
 				same, ok := e.equalUndecoded(&a, &b)
-				return boolValue(same != not), ok
+				result.setBool(same != not)
+				return ok
 			}
 			if x.isNull(i) || y.isNull(i) {
-				return nullValue, false
+				return false
 			}
 			j, end := x.bounds(i)
 			k, otherEnd := y.bounds(i)
@@ -149,8 +149,32 @@ func equalColumns(not bool, l, r *shape) columnFunc {
 				y.parts.of[0].taggedAt(&b, r.kind, k)
 				same, ok = e.equalUndecoded(&a, &b)
 			}
-			return boolValue(same != not), ok
+			result.setBool(same != not)
+			return ok
 		})
+	}
+}
+
+// equalCellColumns is equalColumns for two columns of strings, or of integers of one kind.
+func equalCellColumns(not bool) columnFunc {
+	return func(e *Eval, n *rowCall, args []vec, sel []int32) vec {
+		out, x, y := e.newVec(laneTri), &args[0], &args[1]
+		for _, i := range e.rows(sel) {
+			var same bool
+			switch xNull, yNull := x.isNull(i), y.isNull(i); {
+			case (xNull || yNull) && n.strict:
+				out.tri[i] = triNull
+				continue
+			case xNull || yNull:
+				same = xNull == yNull
+			case x.ints != nil:
+				same = x.ints[i&x.mask] == y.ints[i&y.mask]
+			default:
+				same = x.str(i) == y.str(i)
+			}
+			out.tri[i] = uint8(b2i(same != not))
+		}
+		return out
 	}
 }
 
@@ -162,13 +186,16 @@ func inColumns(x, in *shape) columnFunc {
 	return func(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 		var wanted, elem value
 		lists := &args[1]
-		return n.scalarsByRow(e, args, sel, func(i int32) (value, bool) {
+		return n.scalarsByRow(e, args, sel, func(i int32, result *value) bool {
 			if lists.isNull(i) {
-				return boolValue(false), true
+				result.setBool(false)
+				return true
 			}
 			args[0].taggedAt(&wanted, x.kind, i)
 			if in.kind == kAny {
-				return e.isInUndecoded(&wanted, &lists.tagged[i&lists.mask])
+				found, ok := e.isInUndecoded(&wanted, &lists.tagged[i&lists.mask])
+				result.setBool(found)
+				return ok
 			}
 			j, end := lists.bounds(i)
 			same, ok := false, true
@@ -176,26 +203,28 @@ func inColumns(x, in *shape) columnFunc {
 				lists.parts.of[0].taggedAt(&elem, in.elem.kind, j)
 				same, ok = e.equalUndecoded(&wanted, &elem)
 			}
-			return boolValue(same), ok
+			result.setBool(same)
+			return ok
 		})
 	}
 }
 
 // isInUndecoded is Eval.isIn for values from columns. ok is false if they must be decoded.
-func (e *Eval) isInUndecoded(x, in *value) (_ value, ok bool) {
+func (e *Eval) isInUndecoded(x, in *value) (found, ok bool) {
 	if in.k == kObject && x.k == kString {
-		text, err := rawMember(in.s, x.s)
-		mayBeHidden := text == "null" || x.s == presence.Member
-		return boolValue(err == nil), err != errBadJSON && !mayBeHidden
+		start, err := memberStart(in.s, x.s)
+		mayBeHidden := in.s[start] == 'n' || x.s == presence.Member
+		return err == nil, err != errBadJSON && !mayBeHidden
 	}
-	same := false
-	ok = true
-	whole := eachElement(in, func(elem value) bool {
-		e.steps++
-		same, ok = e.equalUndecoded(x, &elem)
-		return ok && !same
+	var elem value
+	whole := eachElement(in, func(text string) bool {
+		if e.steps++; elem.scan(text) != nil {
+			return false
+		}
+		found, ok = e.equalUndecoded(x, &elem)
+		return ok && !found
 	})
-	return boolValue(same), same || whole
+	return found, found || whole
 }
 
 func allConstant(args []vec) bool {

@@ -194,7 +194,11 @@ func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32, decode bool) {
 		}
 		elems := fromSlab(&e.values, int(end-from))
 		for j := range elems {
-			e.valueAt(&elems[j], &v.parts.of[0], s.elem, from+int32(j), decode)
+			if k := s.elem.kind; k.nested() || k == kAny {
+				e.valueAt(&elems[j], &v.parts.of[0], s.elem, from+int32(j), decode)
+			} else {
+				v.parts.of[0].taggedAt(&elems[j], k, from+int32(j))
+			}
 		}
 		*to = e.listValue(elems)
 	case k == kObject:

@@ -9,7 +9,7 @@ import (
 
 // absent returns an object's presence.Member, and whether it has one. Other text under that name is data.
 func (x *composite) absent() (names string, recorded bool) {
-	if len(x.names) == 0 || x.names[0] > presence.Member { // most names sort after it
+	if len(x.names) == 0 || compareNames(x.names[0], presence.Member) > 0 { // most names sort after it
 		return "", false
 	}
 	i, found := slices.BinarySearch(x.names, presence.Member)

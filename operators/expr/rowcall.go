@@ -60,10 +60,7 @@ func argumentShape(n node) *shape {
 
 func (n *rowCall) row(e *Eval, i int32) (value, *Fault) {
 	bottom := len(e.stack)
-	defer func() {
-		clear(e.stack[bottom:])
-		e.stack = e.stack[:bottom]
-	}()
+	defer func() { e.stack = e.stack[:bottom] }()
 	null := false
 	for _, a := range n.children {
 		v, fault := e.taggedRow(a, i)

@@ -33,8 +33,9 @@ func (n *rowCall) columns(e *Eval, sel []int32) vec {
 }
 
 // scalarsByRow computes a result that is neither a list nor an object. quick, unless it is nil, gets each row first,
-// and reads the arguments from their columns. It counts in e.steps, and returns false to leave a row to the rowFunc.
-func (n *rowCall) scalarsByRow(e *Eval, args []vec, sel []int32, quick func(i int32) (value, bool)) vec {
+// reads the arguments from their columns, and overwrites the result of the row before. It counts in e.steps, and
+// returns false to leave a row to the rowFunc.
+func (n *rowCall) scalarsByRow(e *Eval, args []vec, sel []int32, quick func(i int32, result *value) bool) vec {
 	out, rows := e.newVec(n.t.kind.lane()), e.rows(sel)
 	if quick != nil && !e.abandoned {
 		for k := 0; k < len(args) && n.strict; k++ {
@@ -42,10 +43,11 @@ func (n *rowCall) scalarsByRow(e *Eval, args []vec, sel []int32, quick func(i in
 		}
 		e.nullExcept(&out, sel, rows)
 		rest, most := e.positions(len(rows))[:0], 0
+		result := new(value)
 		for _, i := range rows {
 			e.steps = 0
-			if v, ok := quick(i); ok && !e.tooMuch {
-				e.set(&out, i, v)
+			if quick(i, result) && !e.tooMuch {
+				e.setFrom(&out, i, result)
 			} else {
 				rest = append(rest, i)
 			}
@@ -115,7 +117,7 @@ func (n *rowCall) listsByRow(e *Eval, args []vec, sel []int32) vec {
 		out.parts.from[i] = count
 		for _, v := range list.elems() {
 			if k == kAny {
-				v = e.storable(v)
+				e.store(&v, &v)
 			} else if !v.null && v.k != k.tag() { // the 1 of [1, 2.5] stays an integer until it is taken out
 				e.abandoned = true
 			}

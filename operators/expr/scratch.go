@@ -1,7 +1,9 @@
 package expr
 
 // set writes one value into a vec of newVec.
-func (e *Eval) set(out *vec, i int32, v value) {
+func (e *Eval) set(out *vec, i int32, v value) { e.setFrom(out, i, &v) }
+
+func (e *Eval) setFrom(out *vec, i int32, v *value) {
 	switch {
 	case out.tri != nil:
 		out.tri[i] = uint8(v.i)
@@ -14,8 +16,7 @@ func (e *Eval) set(out *vec, i int32, v value) {
 	case out.floats != nil:
 		out.floats[i] = v.f
 	case out.tagged != nil:
-		v = e.storable(v)
-		out.tagged[i] = v
+		e.store(&out.tagged[i], v)
 	default:
 		out.text[i] = v.s
 	}

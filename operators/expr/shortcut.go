@@ -60,7 +60,7 @@ func shortJoin(call node, args []node) node {
 // rewriter appends a text that it makes from the characters of s, and reports whether it could.
 type rewriter func(dst []byte, s string) ([]byte, bool)
 
-// stepsPerByte covers the split, the join and the function in between.
+// stepsPerByte bounds the steps that the row interpreter takes for a byte of the text of a shortcut.
 const stepsPerByte = 4
 
 func rewriting(of func(*Eval) rewriter) converter {
@@ -135,6 +135,23 @@ func (t *characterTable) append(dst []byte, s string) ([]byte, bool) {
 		}
 	}
 	return dst, true
+}
+
+// shortPart returns the call x[key], with a shortcut if x is computed only for that one part.
+func shortPart(call, x, key node) node {
+	k, known := constOf(key)
+	if !known {
+		return call
+	}
+	if parts := argumentsOf(x, "[]"); len(parts) == 1 && k.i == 0 && argumentShape(parts[0]).kind == kAny {
+		return &shortcut{call, parts[0], converterOf(shapeOf(parts[0]), untyped)}
+	}
+	if args := argumentsOf(x, "parse_kv"); args != nil {
+		if whole := pairColumns(args[1:], k.s); whole != nil {
+			return &shortcut{call, args[0], whole}
+		}
+	}
+	return call
 }
 
 // shortListing returns a call of keys, values or entries, with a shortcut if its argument is JSON or a column of maps.

@@ -24,7 +24,7 @@ func (x *composite) isInline(i int) bool {
 
 // inlineAt returns the position of the member that holds the undeclared members, or -1.
 func (x *composite) inlineAt() int {
-	if len(x.names) == 0 || x.names[0] > undeclared.Member { // most names sort after it
+	if len(x.names) == 0 || compareNames(x.names[0], undeclared.Member) > 0 { // most names sort after it
 		return -1
 	}
 	if i, found := slices.BinarySearch(x.names, undeclared.Member); found && x.isInline(i) {

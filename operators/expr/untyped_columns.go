@@ -23,29 +23,33 @@ func (v *vec) taggedAt(to *value, k kind, i int32) {
 	}
 }
 
-// storable returns a tagged value as a column holds it. A computed list or object lives for one row only, and so
-// ends the attempt.
-func (e *Eval) storable(v value) value {
+// store writes a tagged value as a column holds it. A computed list or object lives for one row only, and so ends
+// the attempt.
+func (e *Eval) store(to, v *value) {
 	if v.x != nil && v.s == "" {
-		e.abandoned = true
-		return nullValue
+		e.abandoned, *v = true, nullValue
 	}
-	v.x = nil
-	return v
+	// A copy of the whole value would wait for the processor's separate writes of its fields.
+	to.null, to.k = v.null, v.k
+	to.i, to.f = v.i, v.f
+	to.s, to.x = v.s, nil
 }
 
 // untypedJSON is Eval.tagged for the rows of a JSON column.
 func (e *Eval) untypedJSON(v *vec, rows []int32) vec {
 	out, longest := e.newVec(laneTagged), 0
 	for _, i := range rows {
-		x, err := nullValue, error(nil)
+		text := "null"
 		if !v.isNull(i) {
-			text := v.str(i)
-			longest = max(longest, len(text))
-			x, err = undecoded(text)
+			text = v.str(i)
 		}
-		e.abandoned = e.abandoned || err != nil
-		e.set(&out, i, x)
+		longest = max(longest, len(text))
+		if err := out.tagged[i].scan(text); err != nil {
+			e.abandoned = true
+		}
+		if out.tagged[i].null {
+			e.setNull(&out, i)
+		}
 	}
 	e.charge(longest/bytesPerStep, 0)
 	return e.hold(out)
@@ -63,16 +67,31 @@ func (e *Eval) recast(v *vec, from, to kind, rows []int32) vec {
 	out := e.newVec(to.lane())
 	var x value
 	for _, i := range rows {
-		if v.taggedAt(&x, from, i); x.k != to && to != kAny {
-			var err error
-			if x, err = x.as(to); err != nil {
+		switch {
+		case v.nullAt(i):
+			e.setNull(&out, i)
+		case to == kAny:
+			v.taggedAt(&out.tagged[i], from, i)
+		case from == kAny && v.tagged[i&v.mask].k == to:
+			e.setFrom(&out, i, &v.tagged[i&v.mask])
+		default:
+			v.taggedAt(&x, from, i)
+			widened, err := x.as(to)
+			if e.set(&out, i, widened); err != nil {
 				e.mark(i)
-				x = nullValue
 			}
 		}
-		e.set(&out, i, x)
 	}
 	return e.hold(out)
+}
+
+// appendScanned adds a row with a JSON value to a column of untyped values.
+func (v *vec) appendScanned(text string) error {
+	v.tagged = append(v.tagged, nullValue)
+	last := &v.tagged[len(v.tagged)-1]
+	err := last.scan(text)
+	v.nulls = append(v.nulls, uint8(b2i(last.null)))
+	return err
 }
 
 // splitArrays returns a column of untyped values as one of lists. It marks the rows that hold no array.
@@ -85,9 +104,8 @@ func (e *Eval) splitArrays(v *vec, sel []int32) vec {
 			continue
 		}
 		out.parts.from[i] = int32(len(elems.tagged))
-		whole := eachElement(&v.tagged[i&v.mask], func(x value) bool {
-			elems.append(&x)
-			return len(elems.tagged) <= maxCells
+		whole := eachElement(&v.tagged[i&v.mask], func(text string) bool {
+			return elems.appendScanned(text) == nil && len(elems.tagged) <= maxCells
 		})
 		out.parts.to[i] = int32(len(elems.tagged))
 		if !whole {
@@ -116,10 +134,8 @@ func (e *Eval) splitObjects(v *vec, sel []int32) vec {
 		}
 		out.parts.from[i] = int32(len(keys.text))
 		for k := 0; k < len(members) && err == nil; k++ {
-			var x value
-			x, err = undecoded(members[k].text)
 			keys.append(&value{s: members[k].name})
-			values.append(&x)
+			err = values.appendScanned(members[k].text)
 		}
 		out.parts.to[i] = int32(len(keys.text))
 		if err != nil || object.k != kObject {

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"encoding/json"
 	"maps"
 	"math/rand"
 	"regexp"
@@ -87,7 +88,8 @@ var (
 		"L": {"p", "X", "X", "docs", "map(rows, .doc)", "[X, X]", "[X, T, i, nil]", "map(L, E)", "filter(L, B)", "reverse(L)", "L[1:]", "slice(L, -2)", "sortBy(L, E)", "sort(L)", "uniq(L)",
 			"flatten(L)", "flatten([L, L])", "flatten([docs, docs])", "(B ? L : L)", "keys(X)", "values(X)", "map(entries(X), .value)", "keys(labels)", "values(labels)", "map(entries(labels), .key + .value)"},
 		"K": {`"a"`, `"b"`, `"(absent)"`, `""`, "0", "-1", "2", "s", "im", "[X][0]"},
-		"T": {`"a"`, "sn", "string(X)", "string([X])", "string(L)", "string([X][0])", "substr(string([X]), 1, 1)", "(let t = string([X]); substr(t, 1, len(t) - 2))", `join(L, "")`},
+		"T": {`"a"`, "sn", "string(X)", "string([X])", "string(L)", "string([X][0])", "substr(string([X]), 1, 1)", "(let t = string([X]); substr(t, 1, len(t) - 2))", `join(L, "")`,
+			`parse_kv(T, ",", ":")["\"a\""]`, `parse_kv("a=\"x y\" " + T + " b= 1 b=2").b`, `parse_kv(s, ",").x`},
 		"B": {"(X == nil)", "(K in X)", "(X in L)", "(K in [X][0])", "([X] == [X])", "([X] != [K])", "([X][0] == K)", "([X][0] == [X][0])", "(L == L)", "([X][0] > 1)", "any(L, B)", "all(L, E == E)",
 			`(string([X]) startsWith "[{")`, "(B and B)", "(try(B) ?? B)", "(len(L) > 1)", "([X][0] < [X][0])"},
 		"E": {"#", "#", "json(#)", "string(#)", "int(#)", "float(#)", "len(#)", "try(.a)", ".a", "#[0]", "(# * 2)", "(# + [X][0])", "(-#)", "(# ?? 1)", "([#] == [K])", `("a" in #)`, "string([#])", "decimal(#, 2)", "#index"},
@@ -148,6 +150,41 @@ func TestPartsOfJSONText(t *testing.T) {
 					t.Fatalf("%s\n got %q\nwant %q", short.text, got, want)
 				}
 			}
+		}
+	}
+}
+
+// The scanners of paths and of fromJSON agree with the decoder and with encoding/json, also on text that is cut short.
+func TestJSONScanners(t *testing.T) {
+	r := newRand(t)
+	for range testseed.Size(2000, 50000) {
+		text := randomJSON(r, 3)
+		decoded, err := new(rowMemory).decodeJSON(text)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		name, _ := decodeString(pick(r, jsonNames))
+		want := nullValue
+		if decoded.k == kObject {
+			want, _ = decoded.member(name)
+		}
+		found, err := member(text, name)
+		if err == errNull {
+			found, err = "null", nil
+		}
+		got, _ := appendScanned(nil, found, 0)
+		if written, _ := appendJSON(nil, &want); err != nil || string(got) != string(written) {
+			t.Fatalf("member %q of %s is %s, %v; want %s", name, text, got, err, written)
+		}
+		cut := text[:r.Intn(len(text)+1)]
+		if _, err := validJSON(cut); (err == nil) != json.Valid([]byte(cut)) {
+			t.Fatalf("fromJSON(%q): %v", cut, err)
+		}
+		if found, err := member(cut, name); err == nil && !strings.Contains(text, found) {
+			t.Fatalf("member %q of %s is %s", name, cut, found)
+		}
+		if _, err := appendScanned(nil, cut, 0); err != nil && json.Valid([]byte(cut)) {
+			t.Fatalf("%s: %v", cut, err)
 		}
 	}
 }

@@ -15,6 +15,9 @@ type value struct {
 
 var nullValue = value{null: true}
 
+// setBool makes v a boolean in place, which is quicker than the copy of a value.
+func (v *value) setBool(b bool) { *v = value{k: kBool, i: int64(b2i(b))} }
+
 func boolValue(b bool) value { return value{k: kBool, i: int64(b2i(b))} }
 
 // cellOf returns the value as a cell of type T.

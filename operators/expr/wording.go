@@ -22,7 +22,19 @@ func diagnosed(kind diagnosis.Kind, fact, rest string) error {
 
 // failedIn returns the error whose message begins with the name of a built-in function.
 func failedIn(function, format string, args ...any) error {
-	return diagnosis.With(&diagnosedError{}, diagnosis.Diagnosis{Kind: diagnosis.FailedFunction, Name: function, Fact: fmt.Sprintf(format, args...)})
+	return failedWith(function, fmt.Sprintf(format, args...))
+}
+
+func failedWith(function, fact string) error {
+	return diagnosis.With(&diagnosedError{}, diagnosis.Diagnosis{Kind: diagnosis.FailedFunction, Name: function, Fact: fact})
+}
+
+// failedOnText is failedIn for a message that begins with a quoted text. It is quick, since under try most rows may fail.
+func failedOnText(function, s, rest string) error {
+	if s = clip(s, 40); mayBeEscaped(s) {
+		return failedIn(function, "%q %s", s, rest)
+	}
+	return failedWith(function, `"`+s+`" `+rest)
 }
 
 func (e *diagnosedError) Error() string {

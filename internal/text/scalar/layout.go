@@ -47,8 +47,12 @@ func (l Layout) Append(dst []byte, t time.Time) []byte {
 	if l.parts == nil {
 		return t.AppendFormat(dst, l.text)
 	}
+	wall := t.UTC()
+	if _, east := t.Zone(); east != 0 {
+		wall = wall.Add(time.Duration(east) * time.Second)
+	}
 	for i := range l.parts {
-		dst = l.parts[i].append(dst, t)
+		dst = l.parts[i].append(dst, t, wall)
 	}
 	return dst
 }

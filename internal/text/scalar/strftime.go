@@ -86,8 +86,11 @@ func newDirective(flag, letter byte) (d directive, ok bool) {
 // goSpelling has the directives that are not numbers and that package time can write.
 var goSpelling = [128]string{'p': "PM", 'z': "-0700", 'Z': "MST", 'a': "Mon", 'A': "Monday", 'b': "Jan", 'B': "January"}
 
-func (d *directive) append(dst []byte, t time.Time) []byte {
+// append writes a part of t. wall is the same reading of the clock in UTC, which spares each number a search in the zone.
+func (d *directive) append(dst []byte, t, wall time.Time) []byte {
 	switch {
+	case len(d.text) == 1:
+		return append(dst, d.text[0])
 	case d.letter == 0:
 		return append(dst, d.text...)
 	case d.colon:
@@ -97,7 +100,10 @@ func (d *directive) append(dst []byte, t time.Time) []byte {
 	case goSpelling[d.letter] != "":
 		return t.AppendFormat(dst, goSpelling[d.letter])
 	}
-	n := d.number(t)
+	n := d.number(wall)
+	if d.digits == 2 && d.pad == '0' {
+		return append(dst, byte('0'+n/10), byte('0'+n%10))
+	}
 	if n < 0 {
 		dst, n = append(dst, '-'), -n
 	}
