@@ -35,8 +35,13 @@ type follower struct {
 	err        error
 }
 
-// measureHistories runs both sides of all trials at once, so that they have the same disturbances.
-func (l *lab) measureHistories(ctx context.Context, trials []trial, r *report) {
+// measureHistories runs both sides of all trials at once, so that they have the same disturbances. A worker that
+// waits for a processor commits less often, which hides a part of its growth. So it returns the trials that are near
+// their limit instead of reporting them, and they should run again alone.
+func (l *lab) measureHistories(ctx context.Context, trials []trial, r *report) (undecided []trial) {
+	if ctx.Err() != nil {
+		return nil
+	}
 	topics := map[int]string{} // by the rows of their history
 	var followers []*follower
 	follow := func(t trial, with program, rows int) {
@@ -47,7 +52,6 @@ func (l *lab) measureHistories(ctx context.Context, trials []trial, r *report) {
 		f := &follower{job: l.newJob(), admin: l.freeAddress(), rows: rows}
 		f.cmd = l.start(l.worker(with, f.job, l.fromTopic(ctx, t.pipeline, topics[rows]), f.admin))
 		followers = append(followers, f)
-		l.catchUp(ctx, f, 0) // one at a time, so that each has the few commits of a backlog
 	}
 	for _, t := range trials {
 		rows := int(float64(l.rows) / t.divide)
@@ -56,6 +60,9 @@ func (l *lab) measureHistories(ctx context.Context, trials []trial, r *report) {
 			follow(t, l.other, rows)
 		} else {
 			follow(t, l.ours, rows/10)
+		}
+		for _, f := range followers[len(followers)-2:] { // before the next trial, so that each has the few commits of a backlog
+			l.catchUp(ctx, f, 0)
 		}
 	}
 	l.feed(ctx, topics, followers)
@@ -77,9 +84,15 @@ func (l *lab) measureHistories(ctx context.Context, trials []trial, r *report) {
 		case t.peer != nil:
 			l.compare(t, rows, l.run(ctx, l.connected(l.ours, "query", peer.job+":results")), t.peer(ctx, l, l.ours, rows))
 		}
-		r.add(t, figure{ours: ours.perEvent(), peer: peer.perEvent()}, l.err)
+		f := figure{ours: ours.perEvent(), peer: peer.perEvent()}
+		if l.err == nil && l.repeat > 1 && len(trials) > 1 && t.exceeds(f, t.limit, 0.85) && !t.exceeds(f, t.limit, 1.3) {
+			undecided = append(undecided, t)
+		} else {
+			r.add(t, f, l.err)
+		}
 	}
 	_ = l.finish(ctx) // the trials have reported their errors
+	return undecided
 }
 
 // catchUp waits until a follower has committed its history and so many more events, or has ended.

@@ -41,28 +41,30 @@ type program struct {
 // Its methods return no errors. Like a bufio.Writer it keeps the first, and does nothing more until finish returns it.
 type lab struct {
 	options
-	ours, other program
-	dir, duckdb string
-	node        *exec.Cmd
-	connection  []string // the flags that reach the node
-	client      *kgo.Client
-	service     *httptest.Server  // answers the operator lookup
-	inputs      map[string]string // files and topics, by what they hold
-	jobs        int
-	err         error
+	dir        string
+	node       *exec.Cmd
+	connection []string // the flags that reach the node
+	client     *kgo.Client
+	service    *httptest.Server  // answers the operator lookup
+	inputs     map[string]string // files and topics, by what they hold
+	jobs       int
+	err        error
+}
+
+// install builds the programs, and installs DuckDB.
+func (o *options) install(ctx context.Context, ours, other string) (err error) {
+	if o.ours, err = findProgram(ctx, ours); err != nil {
+		return fmt.Errorf("-program: %w", err)
+	}
+	if o.other, err = findProgram(ctx, other); err != nil {
+		return fmt.Errorf("-against: %w", err)
+	}
+	o.duckdb = filepath.Join(peerkit.Cache(), "duckdb-sweep")
+	return peerkit.Install(ctx, o.duckdb, nil, peerkit.DuckDBSteps)
 }
 
 func openLab(ctx context.Context, o options) (_ *lab, err error) {
-	l := &lab{options: o, duckdb: filepath.Join(peerkit.Cache(), "duckdb-sweep"), inputs: map[string]string{}}
-	if l.ours, err = findProgram(ctx, o.program); err != nil {
-		return nil, fmt.Errorf("-program: %w", err)
-	}
-	if l.other, err = findProgram(ctx, o.against); err != nil {
-		return nil, fmt.Errorf("-against: %w", err)
-	}
-	if err := peerkit.Install(ctx, l.duckdb, nil, peerkit.DuckDBSteps); err != nil {
-		return nil, err
-	}
+	l := &lab{options: o, inputs: map[string]string{}}
 	if l.dir, err = os.MkdirTemp("", "millrace-sweep-"); err != nil {
 		return nil, err
 	}
@@ -274,7 +276,7 @@ func (l *lab) freeAddress() string {
 }
 
 func (l *lab) await(ctx context.Context, what string, done func() bool) {
-	for began := time.Now(); l.err == nil && !done(); time.Sleep(100 * time.Millisecond) {
+	for began := time.Now(); l.err == nil && !done(); time.Sleep(50 * time.Millisecond) {
 		l.fail(ctx.Err())
 		if time.Since(began) > patience {
 			l.fail(errors.New("gave up waiting for " + what))

@@ -28,8 +28,9 @@ import (
 const leastRows = 20_000
 
 type options struct {
-	rows, repeat     int
-	program, against string
+	rows, repeat int
+	ours, other  program
+	duckdb       string // the directory in which it is installed
 }
 
 func main() {
@@ -49,19 +50,20 @@ func sweep() error {
 	flag.TextVar(only, "only", only, "run the trials whose name matches this `regexp`")
 	flag.IntVar(&o.rows, "rows", 400_000, "the larger backlog and the longer history; functions get half as many rows")
 	flag.IntVar(&o.repeat, "repeat", 3, "the most `runs` of a trial that is near its limit or beyond; the fastest counts")
-	flag.StringVar(&o.program, "program", "", "measure this `build` of millrace instead of the source")
-	flag.StringVar(&o.against, "against", "", "run the cases that have a target also on this `revision or program`")
+	ours := flag.String("program", "", "measure this `build` of millrace instead of the source")
+	parallel := flag.Int("parallel", 2, "the `number` of backlogs that run at once; 1 has the least noise")
+	against := flag.String("against", "", "run the cases that have a target also on this `revision or program`")
 	list := flag.Bool("list", false, "only print the names of the trials")
 	flag.Parse()
-	if flag.NArg() > 0 || o.rows < leastRows || o.repeat < 1 {
-		return fmt.Errorf("want only flags, with -rows of at least %d and -repeat of at least 1; see -help", leastRows)
+	if flag.NArg() > 0 || o.rows < leastRows || min(o.repeat, *parallel) < 1 {
+		return fmt.Errorf("want only flags, with -rows of at least %d, and -repeat and -parallel of at least 1; see -help", leastRows)
 	}
 	cases, err := allCases(".")
 	if err != nil {
 		return err
 	}
 	trials := slices.DeleteFunc(trialsOf(cases), func(t trial) bool {
-		return !only.MatchString(t.name) || t.versus == otherBuild && o.against == ""
+		return !only.MatchString(t.name) || t.versus == otherBuild && *against == ""
 	})
 	if len(trials) == 0 {
 		return errors.New("no trial matches -only; -list names them, and those of gap/ need -against")
@@ -74,13 +76,18 @@ func sweep() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	l, err := openLab(ctx, o)
-	if err != nil {
+	if err := o.install(ctx, *ours, *against); err != nil {
 		return err
 	}
-	defer l.close()
+	labs := make([]*lab, *parallel)
+	for i := range labs {
+		if labs[i], err = openLab(ctx, o); err != nil {
+			return err
+		}
+		defer labs[i].close()
+	}
 	var r report
 	r.begin()
-	l.measureAll(ctx, trials, &r)
+	measureAll(ctx, labs, trials, &r)
 	return cmp.Or(ctx.Err(), r.end())
 }

@@ -1,14 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 )
 
 // sampleRows is the size of the run that measures what starting, planning and stopping cost.
 const sampleRows = 200
+
+// notableRatio takes the place of a limit in deciding whether to repeat a trial, which could be among the worst.
+const notableRatio = 8
 
 // What a trial compares Millrace with.
 const (
@@ -58,27 +63,41 @@ func (t trial) exceeds(f figure, ratio, share float64) bool {
 	return f.ours > share*ratio*f.peer && (t.slackNs == 0 || f.ours-f.peer > share*t.slackNs)
 }
 
-func (l *lab) measureAll(ctx context.Context, trials []trial, r *report) {
-	var waiting []trial
+// measureAll shares the backlogs among the labs. The histories follow in one of them.
+func measureAll(ctx context.Context, labs []*lab, trials []trial, r *report) {
+	first := labs[0]
+	backlogs := make(chan trial, len(trials))
+	var together, alone []trial
 	for _, t := range trials {
 		switch {
-		case ctx.Err() != nil:
-			return
-		case t.needsGo && !(l.ours.isSweep && (t.versus != otherBuild || l.other.isSweep)):
+		case t.needsGo && !(first.ours.isSweep && (t.versus != otherBuild || first.other.isSweep)):
 			r.skip(t, "it needs a revision, not a program")
-		case t.ours == nil && t.versus == otherBuild:
-			l.measureHistories(ctx, []trial{t}, r) // alone, since the other build may need all processors
-		case t.ours == nil:
-			waiting = append(waiting, t)
+		case t.ours != nil:
+			backlogs <- t
+		case t.versus == otherBuild: // which may need all processors
+			alone = append(alone, t)
 		default:
-			f := l.measure(ctx, t)
-			r.add(t, f, l.finish(ctx))
+			together = append(together, t)
 		}
 	}
-	for some := range slices.Chunk(waiting, trialsAtOnce) {
-		if ctx.Err() == nil {
-			l.measureHistories(ctx, some, r)
-		}
+	close(backlogs)
+	var running sync.WaitGroup
+	for _, l := range labs {
+		running.Go(func() {
+			for t := range backlogs {
+				if ctx.Err() == nil {
+					f := l.measure(ctx, t)
+					r.add(t, f, l.finish(ctx))
+				}
+			}
+		})
+	}
+	running.Wait()
+	for some := range slices.Chunk(together, trialsAtOnce) {
+		alone = append(alone, first.measureHistories(ctx, some, r)...)
+	}
+	for _, t := range alone {
+		first.measureHistories(ctx, []trial{t}, r)
 	}
 }
 
@@ -89,9 +108,10 @@ func (l *lab) measure(ctx context.Context, t trial) (f figure) {
 	if t.versus == otherBuild {
 		peerProgram = l.other
 	}
+	base := sampleRows
 	ours, peer := fastest{}, fastest{}
 	for run := range l.repeat {
-		for _, n := range []int{sampleRows, rows} {
+		for _, n := range []int{base, rows} {
 			got, want := t.ours(ctx, l, l.ours, n), t.peer(ctx, l, peerProgram, n)
 			ours.add(n, got)
 			peer.add(n, want)
@@ -99,17 +119,16 @@ func (l *lab) measure(ctx context.Context, t trial) (f figure) {
 				l.compare(t, n, got, want)
 			}
 		}
-		f.ours, f.peer = ours.perRow(rows), peer.perRow(rows)
+		f.ours, f.peer = ours.perRow(base, rows), peer.perRow(base, rows)
 		if t.growth {
 			ours.add(rows/4, t.ours(ctx, l, l.ours, rows/4))
-			f.growth = f.ours / ours.perRow(rows/4)
+			f.growth = f.ours / ours.perRow(base, rows/4)
 		}
-		limit := t.limit
-		if limit == 0 {
-			limit = functionLimit
-		}
-		if l.err != nil || ours[rows] > time.Second || !t.exceeds(f, limit, 0.75) {
+		if l.err != nil || ours[rows] > time.Second || !t.exceeds(f, cmp.Or(t.limit, notableRatio), 0.75) {
 			break
+		}
+		if base == sampleRows && t.slackNs > 0 && f.ours-f.peer < 3*t.slackNs {
+			base, rows = rows, 4*rows // the first use of memory, which the sample lacks, would decide so close a case
 		}
 	}
 	return f
@@ -130,7 +149,7 @@ func (f fastest) add(rows int, o outcome) {
 	}
 }
 
-// perRow returns the nanoseconds of a row beyond the sample, and at least 1.
-func (f fastest) perRow(rows int) float64 {
-	return max(1, float64(f[rows]-f[sampleRows])/float64(rows-sampleRows))
+// perRow returns the nanoseconds of a row beyond the first base rows, and at least 1.
+func (f fastest) perRow(base, rows int) float64 {
+	return max(1, float64(f[rows]-f[base])/float64(rows-base))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -12,7 +13,9 @@ const nameWidth = 76
 
 // A report prints each trial's line as soon as it is known, and repeats the important ones at the end.
 type report struct {
-	began            time.Time
+	began time.Time
+
+	adding           sync.Mutex // guards the rest while labs run
 	trials           int
 	misses, failures []string
 	overDuckDB       []ranked
@@ -31,6 +34,8 @@ func (r *report) begin() {
 func (r *report) skip(t trial, why string) { fmt.Printf("%-*s skipped: %s\n", nameWidth, t.name, why) }
 
 func (r *report) add(t trial, f figure, err error) {
+	r.adding.Lock()
+	defer r.adding.Unlock()
 	r.trials++
 	if err != nil {
 		line := fmt.Sprintf("%-*s FAILED: %.500s", nameWidth, t.name, strings.Join(strings.Fields(err.Error()), " "))
@@ -43,7 +48,7 @@ func (r *report) add(t trial, f figure, err error) {
 		line += " MISS"
 		r.misses = append(r.misses, line)
 	}
-	if t.versus == duckDB && t.exceeds(f, 1, 1) {
+	if t.versus == duckDB && f.ours-f.peer > functionSlackNs {
 		r.overDuckDB = append(r.overDuckDB, ranked{f.ours / f.peer, line})
 	}
 	fmt.Println(strings.TrimRight(line, " "))
@@ -60,11 +65,14 @@ func unlessZero(x float64) string {
 func (r *report) end() error {
 	slices.SortFunc(r.overDuckDB, func(a, b ranked) int { return cmp.Compare(b.ratio, a.ratio) })
 	var worst []string
+	if len(r.overDuckDB) > 0 {
+		worst = append(worst, "\nthe worst ratios over DuckDB")
+	}
 	for _, w := range r.overDuckDB[:min(5, len(r.overDuckDB))] {
 		worst = append(worst, strings.TrimRight(w.line, " "))
 	}
 	fmt.Printf("\n%d trials in %v, with %d failures and %d misses\n", r.trials, time.Since(r.began).Round(time.Second), len(r.failures), len(r.misses))
-	for _, line := range slices.Concat(r.failures, r.misses, []string{"\nthe worst ratios over DuckDB"}, worst) {
+	for _, line := range slices.Concat(r.failures, r.misses, worst) {
 		fmt.Println(line)
 	}
 	if len(r.failures) > 0 {
