@@ -1,19 +1,17 @@
 package avro
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/jsontree"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
@@ -23,6 +21,9 @@ import (
 )
 
 var errTries = errors.New("the value can be matched with the schema's unions in too many ways")
+
+// absent is the null that stands for a missing member.
+var absent = new(jsontree.Value)
 
 // appendFromJSON encodes a document in the notation of printer.
 func appendFromJSON(dst []byte, t *avroschema.Type, text []byte) ([]byte, error) {
@@ -55,27 +56,22 @@ type jsonEncoder struct {
 }
 
 func (e *jsonEncoder) document(dst []byte, t *avroschema.Type, text []byte) ([]byte, error) {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	var v any
-	if err := d.Decode(&v); err != nil {
-		return dst, fmt.Errorf("not JSON: %w", err)
+	doc, err := jsontree.Parse(text)
+	if err != nil {
+		return dst, err
 	}
-	if _, err := d.Token(); err != io.EOF {
-		return dst, errors.New("not JSON: text follows its end")
-	}
+	defer doc.Release()
 	e.tries = freeUnits + unitsPerByte*len(text)
-	return e.value(dst, t, v, 0)
+	return e.value(dst, t, doc.Root, 0)
 }
 
-func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([]byte, error) {
+func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v *jsontree.Value, depth int) ([]byte, error) {
 	if e.tries--; e.tries < 0 {
 		return dst, errTries
 	} else if depth > maxDepth {
 		return dst, errDepth
 	}
-	members, _ := v.(map[string]any)
-	if i, inner := e.named(t, members); i >= 0 {
+	if i, inner := e.named(t, v); i >= 0 {
 		if t.Kind == avroschema.Union {
 			dst = appendLong(dst, i)
 		}
@@ -83,32 +79,31 @@ func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([
 	} else if t.Kind == avroschema.Union {
 		return e.union(dst, t, v, depth)
 	}
-	switch v := v.(type) {
-	case nil:
+	switch v.Kind {
+	case jsontree.Null:
 		if t.Kind == avroschema.Null {
 			return dst, nil
 		}
 		return dst, cannotHold(t, "null")
-	case bool:
+	case jsontree.Bool:
 		if t.Kind == avroschema.Boolean {
-			return appendBoolean(dst, v), nil
+			return appendBoolean(dst, v.Text == "true"), nil
 		}
-	case json.Number:
-		return fromNumber(dst, t, string(v))
-	case string:
+		return dst, cannotHold(t, v.Text)
+	case jsontree.Number:
+		return fromNumber(dst, t, v.Text)
+	case jsontree.String:
 		if e.avro && (t.Kind == avroschema.Bytes || t.Kind == avroschema.Fixed) {
-			return e.characters(dst, t, v)
+			return e.characters(dst, t, v.Text)
 		}
-		return fromString(dst, t, v)
-	case []any:
+		return fromString(dst, t, v.Text)
+	case jsontree.Array:
 		if t.Kind != avroschema.Array {
 			return dst, cannotHold(t, "an array")
 		}
-		return appendItems(dst, len(v), func(dst []byte, i int) ([]byte, error) { return e.value(dst, t.Elem, v[i], depth+1) })
-	case map[string]any:
-		return e.object(dst, t, v, depth+1)
+		return appendItems(dst, len(v.Items), func(dst []byte, i int) ([]byte, error) { return e.value(dst, t.Elem, v.Items[i], depth+1) })
 	}
-	return dst, cannotHold(t, v)
+	return e.object(dst, t, v, depth+1)
 }
 
 // characters encodes text in which each character stands for a byte.
@@ -125,44 +120,44 @@ func (e *jsonEncoder) characters(dst []byte, t *avroschema.Type, text string) ([
 }
 
 // rounds reports whether t is a floating-point type that prints a number differently.
-func rounds(t *avroschema.Type, x json.Number) bool {
+func rounds(t *avroschema.Type, x string) bool {
 	if t.Kind != avroschema.Float && t.Kind != avroschema.Double {
 		return false
 	}
-	data, err := fromNumber(nil, t, string(x))
+	data, err := fromNumber(nil, t, x)
 	back, bits := (&cursor{buf: data}).real(t)
-	return err != nil || string(registered.AppendFloat(nil, back, bits)) != string(x)
+	return err != nil || string(registered.AppendFloat(nil, back, bits)) != x
 }
 
-func holds(t *avroschema.Type, x json.Number) bool {
-	_, err := fromNumber(nil, t, string(x))
+func holds(t *avroschema.Type, x string) bool {
+	_, err := fromNumber(nil, t, x)
 	return err == nil && !rounds(t, x)
 }
 
-func (e *jsonEncoder) object(dst []byte, t *avroschema.Type, members map[string]any, depth int) (_ []byte, err error) {
-	keys := slices.Sorted(maps.Keys(members))
+func (e *jsonEncoder) object(dst []byte, t *avroschema.Type, object *jsontree.Value, depth int) (_ []byte, err error) {
+	members := object.Items
 	if t.Kind == avroschema.Map {
-		return appendItems(dst, len(keys), func(dst []byte, i int) ([]byte, error) {
-			return e.value(appendSized(dst, []byte(keys[i])), t.Elem, members[keys[i]], depth)
+		return appendItems(dst, len(members), func(dst []byte, i int) ([]byte, error) {
+			return e.value(appendSized(dst, scalar.Text(members[i].Name)), t.Elem, members[i], depth)
 		})
 	} else if t.Kind != avroschema.Record {
 		return dst, cannotHold(t, "an object")
 	}
-	for _, key := range keys {
-		if f := t.Field(key); f == nil && key == codec.TypeColumn {
-			return dst, cannotHold(t, fmt.Sprintf("a %.200v", members[key]))
-		} else if f == nil || f.Name != key {
-			return dst, fmt.Errorf("%s has no field %q", t, key)
+	for _, m := range members {
+		if f := t.Field(m.Name); f == nil && m.Name == codec.TypeColumn {
+			return dst, cannotHold(t, fmt.Sprintf("a %.200v", m.Any()))
+		} else if f == nil || f.Name != m.Name {
+			return dst, fmt.Errorf("%s has no field %q", t, m.Name)
 		}
 	}
 	for _, f := range t.Fields {
-		switch v, ok := members[f.Name]; {
-		case !ok && f.Default != nil:
+		switch v := object.Member(f.Name); {
+		case v == nil && f.Default != nil:
 			dst, e.tries = append(dst, f.Default...), e.tries-len(f.Default)/unitsPerByte
-		case !ok && choice(f.Type, avroschema.Null) == nil:
+		case v == nil && choice(f.Type, avroschema.Null) == nil:
 			return dst, fmt.Errorf("field %s is missing and has no default", f.Name)
 		default:
-			if dst, err = e.value(dst, f.Type, v, depth); err != nil {
+			if dst, err = e.value(dst, f.Type, cmp.Or(v, absent), depth); err != nil {
 				return dst, fmt.Errorf("field %s: %w", f.Name, err)
 			}
 		}

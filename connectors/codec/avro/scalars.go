@@ -65,19 +65,41 @@ func appendReal(dst []byte, t *avroschema.Type, x float64) ([]byte, error) {
 
 // appendUnits encodes units × 10^-scale as a decimal.
 func appendUnits(dst []byte, t *avroschema.Type, units int64, scale uint8) ([]byte, error) {
-	var scratch [24]byte
-	n, err := fit.Rescale(units, int(scale), t.Scale)
-	limit := columnar.PowersOfTen[min(t.Precision, columnar.DecimalDigits)]
-	if err == nil && t.Logical == avroschema.Decimal && -limit < n && n < limit {
-		if out, ok := appendUnscaled(dst, t, fit.AppendUnscaled(scratch[:0], n)); ok {
+	if n, err := fit.Rescale(units, int(scale), t.Scale); err == nil {
+		if out, ok := appendNarrow(dst, t, n); ok {
 			return out, nil
 		}
 	}
-	return appendDigits(dst, t, string(columnar.AppendDecimal(scratch[:0], units, scale)))
+	var scratch [24]byte
+	return appendWide(dst, t, string(columnar.AppendDecimal(scratch[:0], units, scale)))
 }
 
-// appendDigits encodes a number in JSON's notation as a decimal of any width.
+// appendDigits encodes a number in JSON's notation as a decimal.
 func appendDigits(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
+	const maxNarrow = 20 // characters: 18 digits, a sign and a point
+	number, end := scalar.Scan(scalar.Text(text), 0)
+	if end > 0 && end == len(text) && end <= maxNarrow && -maxDigits < number.Exp && number.Exp <= 0 && t.Scale <= maxDigits {
+		if n, err := number.Scaled(t.Scale, false); err == nil {
+			if out, ok := appendNarrow(dst, t, n); ok {
+				return out, nil
+			}
+		}
+	}
+	return appendWide(dst, t, text)
+}
+
+// appendNarrow encodes a decimal of up to 18 digits, which has t's scale. If ok is false, appendWide must decide.
+func appendNarrow(dst []byte, t *avroschema.Type, unscaled int64) (_ []byte, ok bool) {
+	limit := columnar.PowersOfTen[min(t.Precision, columnar.DecimalDigits)]
+	if t.Logical != avroschema.Decimal || unscaled <= -limit || unscaled >= limit {
+		return dst, false
+	}
+	var scratch [8]byte
+	return appendUnscaled(dst, t, fit.AppendUnscaled(scratch[:0], unscaled))
+}
+
+// appendWide encodes a number in JSON's notation as a decimal of any width.
+func appendWide(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
 	x, ok := rational(text)
 	scale := t.Scale
 	if ok && t.Logical == avroschema.BigDecimal {

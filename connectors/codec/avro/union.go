@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/jsontree"
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/internal/text/jsonscan"
@@ -105,28 +105,28 @@ func returnsTo(union, b *avroschema.Type, text []byte) bool {
 }
 
 // named returns the choice of t that an object names and the value for it, or -1.
-func (e *jsonEncoder) named(t *avroschema.Type, members map[string]any) (int, any) {
-	if e.avro && t.Kind == avroschema.Union && len(members) == 1 {
-		for name, v := range members {
-			if i := branchNamed(t, name, name); i >= 0 {
-				e.wrapped = true
-				return i, v
-			}
-		}
-	}
-	name, ok := members[codec.TypeColumn].(string)
-	if !ok {
+func (e *jsonEncoder) named(t *avroschema.Type, object *jsontree.Value) (int, *jsontree.Value) {
+	if object.Kind != jsontree.Object {
 		return -1, nil
 	}
-	i := branchNamed(t, name, name)
-	v, wraps := members[valueMember]
-	switch {
+	members := object.Items
+	if e.avro && t.Kind == avroschema.Union && len(members) == 1 {
+		if i := branchNamed(t, members[0].Name, members[0].Name); i >= 0 {
+			e.wrapped = true
+			return i, members[0]
+		}
+	}
+	name := object.Member(codec.TypeColumn)
+	if name == nil || name.Kind != jsontree.String {
+		return -1, nil
+	}
+	i := branchNamed(t, name.Text, name.Text)
+	switch v := object.Member(valueMember); {
 	case i < 0:
 	case t.Choices()[i].Kind == avroschema.Record && t.Choices()[i].Field(codec.TypeColumn) == nil:
-		members = maps.Clone(members)
-		delete(members, codec.TypeColumn)
-		return i, members
-	case wraps && len(members) == 2 && (only(t) == nil || countObjects(t) == 0):
+		at := slices.Index(members, name)
+		return i, &jsontree.Value{Kind: jsontree.Object, Items: slices.Concat(members[:at], members[at+1:])}
+	case v != nil && len(members) == 2 && (only(t) == nil || countObjects(t) == 0):
 		return i, v
 	}
 	return -1, nil
@@ -134,22 +134,26 @@ func (e *jsonEncoder) named(t *avroschema.Type, members map[string]any) (int, an
 
 // union encodes a value that does not name its branch. A number takes the first that holds it. Any other
 // value must fit only one, except that a string takes what the branches before it leave.
-func (e *jsonEncoder) union(dst []byte, t *avroschema.Type, v any, depth int) ([]byte, error) {
-	_, isNumber := v.(json.Number)
-	e.unwrapped = e.unwrapped || v != nil
+func (e *jsonEncoder) union(dst []byte, t *avroschema.Type, v *jsontree.Value, depth int) ([]byte, error) {
+	isNull := v.Kind == jsontree.Null
+	e.unwrapped = e.unwrapped || !isNull
 	var found *avroschema.Type
 	for i, b := range t.Branches {
 		if yields(t, b, v) || found != nil && b.Kind == avroschema.String {
 			continue
 		}
+		if v.Kind != jsontree.Object && isNull != (b.Kind == avroschema.Null) && e.tries > 0 {
+			e.tries-- // the attempt would only format an error
+			continue
+		}
 		out, err := e.value(appendLong(dst, i), b, v, depth)
 		switch {
-		case b == only(t) && v != nil || e.tries < 0:
+		case b == only(t) && !isNull || e.tries < 0:
 			return out, err
 		case err != nil:
 		case found != nil:
 			return dst, ambiguous(found, b, nameAdvice(found))
-		case v == nil || isNumber || b.Kind == avroschema.String:
+		case isNull || v.Kind == jsontree.Number || b.Kind == avroschema.String:
 			return out, nil
 		default:
 			found, dst = b, out // further attempts go behind it
@@ -158,7 +162,7 @@ func (e *jsonEncoder) union(dst []byte, t *avroschema.Type, v any, depth int) ([
 	if found != nil {
 		return dst, nil
 	}
-	text, _ := json.Marshal(v)
+	text, _ := json.Marshal(v.Any())
 	return dst, cannotHold(t, fit.Short(text))
 }
 
@@ -170,11 +174,11 @@ func nameAdvice(b *avroschema.Type) string {
 }
 
 // yields reports whether b leaves a value to a branch of t that holds it more plainly.
-func yields(t, b *avroschema.Type, v any) bool {
-	switch v := v.(type) {
-	case json.Number:
-		return only(t) == nil && (isTime(b) || rounds(b, v)) && slices.ContainsFunc(t.Branches, func(b *avroschema.Type) bool { return !isTime(b) && holds(b, v) })
-	case string:
+func yields(t, b *avroschema.Type, v *jsontree.Value) bool {
+	switch v.Kind {
+	case jsontree.Number:
+		return only(t) == nil && (isTime(b) || rounds(b, v.Text)) && slices.ContainsFunc(t.Branches, func(b *avroschema.Type) bool { return !isTime(b) && holds(b, v.Text) })
+	case jsontree.String:
 		return b.Kind != avroschema.String && b.Kind != avroschema.Enum && !isTime(b) && choice(t, avroschema.String) != nil
 	}
 	return false

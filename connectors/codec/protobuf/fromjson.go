@@ -1,14 +1,10 @@
 package protobuf
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,50 +12,47 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/millrace/millrace/connectors/codec/internal/jsontree"
 )
 
 // This file is the inverse of render.go. Its functions take a value of parseJSON, and the number of
 // messages around it.
 
 // parseJSON returns a tree whose numbers keep their digits.
-func parseJSON(text []byte) (v any, err error) {
+func parseJSON(text []byte) (*jsontree.Document, error) {
 	if !utf8.Valid(text) {
 		return nil, errUTF8
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	if err := d.Decode(&v); err != nil {
-		return nil, fmt.Errorf("not JSON: %w", err)
-	}
-	if _, err := d.Token(); err != io.EOF {
+	doc, err := jsontree.Parse(text)
+	if errors.Is(err, jsontree.ErrTrailing) {
 		return nil, errors.New("not JSON: text follows the value")
 	}
-	return v, nil
+	return doc, err
 }
 
-func notA(v any, what string) error {
-	text, _ := json.Marshal(v)
+func notA(v *jsontree.Value, what string) error {
+	text, _ := json.Marshal(v.Any())
 	return fmt.Errorf("%.40s is not %s", text, what)
 }
 
 // fromJSON appends a whole field with its tags.
-func (f *field) fromJSON(dst []byte, v any, depth int) (_ []byte, err error) {
+func (f *field) fromJSON(dst []byte, v *jsontree.Value, depth int) (_ []byte, err error) {
 	switch {
 	case f.isMap:
 		return f.mapFromJSON(dst, v, depth)
 	case !f.repeated:
 		return f.oneFromJSON(dst, v, depth)
 	}
-	list, ok := v.([]any)
-	if !ok {
+	if v.Kind != jsontree.Array {
 		return dst, notA(v, "an array")
 	}
 	element, start := f.oneFromJSON, 0
-	if f.packed && len(list) > 0 {
+	if f.packed && len(v.Items) > 0 {
 		dst = f.open(dst, protowire.BytesType)
 		element, start = f.contentFromJSON, len(dst)
 	}
-	for i, v := range list {
+	for i, v := range v.Items {
 		if dst, err = element(dst, v, depth); err != nil {
 			return dst, withinElement(i, err)
 		}
@@ -70,7 +63,7 @@ func (f *field) fromJSON(dst []byte, v any, depth int) (_ []byte, err error) {
 	return dst, nil
 }
 
-func (f *field) oneFromJSON(dst []byte, v any, depth int) ([]byte, error) {
+func (f *field) oneFromJSON(dst []byte, v *jsontree.Value, depth int) ([]byte, error) {
 	opened := f.open(dst, f.wire)
 	out, err := f.contentFromJSON(opened, v, depth)
 	if err != nil || f.omits(out[len(opened):]) {
@@ -79,21 +72,22 @@ func (f *field) oneFromJSON(dst []byte, v any, depth int) ([]byte, error) {
 	return f.close(out, f.wire, len(opened)), nil
 }
 
-func (f *field) mapFromJSON(dst []byte, v any, depth int) (_ []byte, err error) {
-	object, ok := v.(map[string]any)
-	if !ok {
+func (f *field) mapFromJSON(dst []byte, v *jsontree.Value, depth int) (_ []byte, err error) {
+	if v.Kind != jsontree.Object {
 		return dst, notA(v, "an object")
 	}
 	key, val := f.message.whole.find(1), f.message.whole.find(2)
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		k := any(name)
+	k := new(jsontree.Value)
+	for _, entry := range v.Items {
+		name := entry.Name
+		k.Kind, k.Text = jsontree.String, name
 		if key.kind == protoreflect.BoolKind && (name == "true" || name == "false") {
-			k = name == "true"
+			k.Kind = jsontree.Bool
 		}
 		dst = f.open(dst, f.wire)
 		start := len(dst)
 		if dst, err = key.oneFromJSON(dst, k, depth+1); err == nil {
-			dst, err = val.oneFromJSON(dst, object[name], depth+1)
+			dst, err = val.oneFromJSON(dst, entry, depth+1)
 		}
 		if err != nil {
 			return dst, within(fmt.Sprintf("[%.40q]", name), err)
@@ -103,12 +97,12 @@ func (f *field) mapFromJSON(dst []byte, v any, depth int) (_ []byte, err error) 
 	return dst, nil
 }
 
-func (f *field) contentFromJSON(dst []byte, v any, depth int) ([]byte, error) {
+func (f *field) contentFromJSON(dst []byte, v *jsontree.Value, depth int) ([]byte, error) {
 	if f.message != nil {
 		return f.message.fromJSON(dst, v, depth)
 	}
-	if b, ok := v.(bool); ok && f.kind == protoreflect.BoolKind {
-		return f.appendBits(dst, protowire.EncodeBool(b)), nil
+	if v.Kind == jsontree.Bool && f.kind == protoreflect.BoolKind {
+		return f.appendBits(dst, protowire.EncodeBool(v.Text == "true")), nil
 	}
 	switch text, quoted, ok := textOf(v); {
 	case ok && f.isFloat():
@@ -128,21 +122,20 @@ func (f *field) contentFromJSON(dst []byte, v any, depth int) ([]byte, error) {
 
 // losesDigits reports whether text is an integer, such as an ID, that neither is x nor prints as x does.
 func losesDigits(text string, x float64) bool {
-	isInteger := strings.Trim(text, "-0123456789") == ""
+	isInteger := !strings.ContainsFunc(text, func(c rune) bool { return c != '-' && (c < '0' || c > '9') })
 	return isInteger && text != strconv.FormatFloat(x, 'f', 0, 64) && text != strconv.FormatFloat(x, 'f', -1, 64)
 }
 
 // textOf returns the text of a string or number.
-func textOf(v any) (text string, quoted, ok bool) {
-	if n, ok := v.(json.Number); ok {
-		return string(n), false, true
+func textOf(v *jsontree.Value) (text string, quoted, ok bool) {
+	if v.Kind != jsontree.String && v.Kind != jsontree.Number {
+		return "", false, false
 	}
-	text, ok = v.(string)
-	return text, ok, ok
+	return v.Text, v.Kind == jsontree.String, true
 }
 
 // fromJSON appends the content of a message.
-func (m *message) fromJSON(dst []byte, v any, depth int) ([]byte, error) {
+func (m *message) fromJSON(dst []byte, v *jsontree.Value, depth int) ([]byte, error) {
 	if depth++; depth > maxDepth {
 		return dst, errDepth
 	}
@@ -164,26 +157,25 @@ func (m *message) fromJSON(dst []byte, v any, depth int) ([]byte, error) {
 	case anyValue:
 		return m.valueFromJSON(dst, v, depth)
 	}
-	object, ok := v.(map[string]any)
-	if !ok {
+	if v.Kind != jsontree.Object {
 		return dst, notA(v, "an object")
 	}
-	return m.objectFromJSON(dst, object, depth)
+	return m.objectFromJSON(dst, v, depth)
 }
 
 // valueFromJSON appends a google.protobuf.Value.
-func (m *message) valueFromJSON(dst []byte, v any, depth int) ([]byte, error) {
+func (m *message) valueFromJSON(dst []byte, v *jsontree.Value, depth int) ([]byte, error) {
 	name := "null_value"
-	switch v.(type) {
-	case nil:
-		v = "NULL_VALUE"
-	case json.Number:
+	switch v.Kind {
+	case jsontree.Null:
+		v = &jsontree.Value{Kind: jsontree.String, Text: "NULL_VALUE"}
+	case jsontree.Number:
 		name = "number_value"
-	case string:
+	case jsontree.String:
 		name = "string_value"
-	case bool:
+	case jsontree.Bool:
 		name = "bool_value"
-	case []any:
+	case jsontree.Array:
 		name = "list_value"
 	default:
 		name = "struct_value"
@@ -192,29 +184,30 @@ func (m *message) valueFromJSON(dst []byte, v any, depth int) ([]byte, error) {
 }
 
 // objectFromJSON appends the members by number. One that is null is not set.
-func (m *message) objectFromJSON(dst []byte, object map[string]any, depth int) (_ []byte, err error) {
-	set := map[*field]any{}
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		f := m.byName(name)
+func (m *message) objectFromJSON(dst []byte, object *jsontree.Value, depth int) (_ []byte, err error) {
+	var few [32]*jsontree.Value // keeps the usual message off the heap
+	set := append(few[:0], make([]*jsontree.Value, len(m.fields))...)
+	for _, v := range object.Items {
+		f := m.byName(v.Name)
 		if f == nil {
-			return dst, fmt.Errorf("%s has no field %.40q", m.FullName(), name)
+			return dst, fmt.Errorf("%s has no field %.40q", m.FullName(), v.Name)
 		}
-		if _, twice := set[f]; twice {
+		if set[f.index] != nil {
 			return dst, fmt.Errorf("%s is given under two names", f.name)
 		}
-		if v := object[name]; v != nil || f.means(anyValue) && !f.repeated {
-			set[f] = v
+		if v.Kind != jsontree.Null || f.means(anyValue) && !f.repeated {
+			set[f.index] = v
 		}
 	}
-	for _, f := range m.byNumber() {
-		v, ok := set[f]
-		if !ok && f.required {
+	for _, f := range m.byNumber {
+		v := set[f.index]
+		if v == nil && f.required {
 			return dst, within(f.name, errRequired)
-		} else if !ok {
+		} else if v == nil {
 			continue
 		}
 		for _, rival := range f.oneof {
-			if _, both := set[rival]; both && rival != f {
+			if set[rival.index] != nil && rival != f {
 				return dst, f.rivalry(rival)
 			}
 		}

@@ -1,6 +1,8 @@
 package protobuf
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -11,9 +13,10 @@ import (
 // message is a descriptor with the answers that records need, which a descriptor computes on each call.
 type message struct {
 	protoreflect.MessageDescriptor
-	meaning meaning
-	fields  []*field
-	whole   *table // finds all fields
+	meaning  meaning
+	fields   []*field
+	byNumber []*field // the order in which libraries write the fields
+	whole    *table   // finds all fields
 }
 
 // meaning tells the well-known messages that stand for one value from those that are objects.
@@ -64,6 +67,7 @@ func (f *file) message(d protoreflect.MessageDescriptor) *message {
 	for i := range d.Oneofs().Len() {
 		m.link(d.Oneofs().Get(i).Fields())
 	}
+	m.byNumber = slices.SortedFunc(slices.Values(m.fields), func(a, b *field) int { return cmp.Compare(a.number, b.number) })
 	m.whole = newTable(m.fields)
 	return m
 }

@@ -22,6 +22,10 @@ const maxExpanded = 200
 type translator struct {
 	renderer
 	file *file
+
+	// The message that AppendPayload writes, once it has been called:
+	first   *message
+	indexes []byte
 }
 
 func newTranslator(s *codec.Schema) (codec.Translator, error) {
@@ -55,19 +59,22 @@ func (t *translator) AppendJSON(dst, payload []byte) ([]byte, error) {
 }
 
 // AppendPayload writes the first message of the file.
-func (t *translator) AppendPayload(dst, json []byte) ([]byte, error) {
-	m, err := t.file.find("")
+func (t *translator) AppendPayload(dst, json []byte) (_ []byte, err error) {
+	if t.first == nil {
+		if t.first, err = t.file.find(""); err != nil {
+			return dst, err
+		}
+		t.indexes = t.first.indexes()
+	}
+	doc, err := parseJSON(json)
 	if err != nil {
 		return dst, err
 	}
-	v, err := parseJSON(json)
-	if err != nil {
-		return dst, err
-	}
-	out, err := m.fromJSON(append(dst, m.indexes()...), v, 0)
+	defer doc.Release()
+	out, err := t.first.fromJSON(append(dst, t.indexes...), doc.Root, 0)
 	switch {
 	case err != nil && len(t.file.all()) > 1:
-		return dst, fmt.Errorf("%w (JSON is written as the schema's first message, %s; a pipeline's sink can write another)", err, m.FullName())
+		return dst, fmt.Errorf("%w (JSON is written as the schema's first message, %s; a pipeline's sink can write another)", err, t.first.FullName())
 	case err != nil:
 		return dst, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/text/scalar"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // A value is written in three parts: open, its content, and close. The append methods of a field write
@@ -144,9 +145,20 @@ func appendDecimal(dst, unscaled []byte, digits, scale int) []byte {
 
 // appendDecimalText appends a Decimal of any width, written as a JSON number.
 func appendDecimalText(dst []byte, text string) ([]byte, error) {
-	if _, end := scalar.Scan(scalar.Text(text), 0); end == 0 || end != len(text) {
+	number, end := scalar.Scan(scalar.Text(text), 0)
+	if end == 0 || end != len(text) {
 		return dst, fmt.Errorf("%.40q is not a number", text)
 	}
+	if end > columnar.DecimalDigits || number.Exp < -maxDecimalScale || number.Exp > maxDecimalScale {
+		return appendWideDecimal(dst, text)
+	}
+	units, _ := number.Scaled(-number.Exp, false) // so few digits fit
+	var scratch [8]byte
+	return appendDecimal(dst, fit.AppendUnscaled(scratch[:0], units), digits(units), -number.Exp), nil
+}
+
+// appendWideDecimal is appendDecimalText for a valid number whose digits may not fit an int64.
+func appendWideDecimal(dst []byte, text string) ([]byte, error) {
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(text), "e")
 	whole, fraction, _ := strings.Cut(mantissa, ".")
 	shift, _ := strconv.ParseInt(exponent, 10, 16) // 0 if there is none, and the nearest if it is too large

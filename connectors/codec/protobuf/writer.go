@@ -1,18 +1,18 @@
 package protobuf
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/jsontree"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
+	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -78,11 +78,6 @@ type member struct {
 	tag     uint64
 }
 
-// byNumber returns the fields in the order in which libraries write them.
-func (m *message) byNumber() []*field {
-	return slices.SortedFunc(slices.Values(m.fields), func(a, b *field) int { return cmp.Compare(a.number, b.number) })
-}
-
 func (f *field) rivalry(rival *field) error {
 	return fmt.Errorf("both %s and %s are set, but they are in the oneof %s", f.name, rival.name, f.ContainingOneof().Name())
 }
@@ -140,7 +135,7 @@ func planMembers(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 		}
 	}
 	var members []*member
-	for _, f := range m.byNumber() {
+	for _, f := range m.byNumber {
 		p := planned[f]
 		if p == nil && f.required {
 			return nil, within(f.name, errors.New("it is required, and no column has its name"))
@@ -240,12 +235,13 @@ func writeContent(f *field, schema *columnar.Schema, e columnar.Entry) (write, e
 	return nil, fmt.Errorf("%s cannot be written as %s", t.Values(), f.typeName())
 }
 
-func writeJSON(column int, fromJSON func(dst []byte, v any, depth int) ([]byte, error)) write {
+func writeJSON(column int, fromJSON func(dst []byte, v *jsontree.Value, depth int) ([]byte, error)) write {
 	return func(dst []byte, cols []arrow.Array, row int) ([]byte, error) {
-		v, err := parseJSON([]byte(cols[column].(*array.String).Value(row)))
+		doc, err := parseJSON(scalar.Text(cols[column].(*array.String).Value(row)))
 		if err != nil {
 			return dst, err
 		}
-		return fromJSON(dst, v, 1)
+		defer doc.Release()
+		return fromJSON(dst, doc.Root, 1)
 	}
 }
