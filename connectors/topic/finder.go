@@ -71,6 +71,9 @@ func (f *finder) Find(ctx context.Context, offset int64, _ bool) (key, value []b
 		if err != nil {
 			return nil, nil, false // retention has deleted it, or the pipeline is stopping
 		}
+		if f.fetched != nil {
+			f.fetched.Release()
+		}
 		f.fetched, f.at = got, false
 	}
 	if !f.at || f.records.Offset > offset {

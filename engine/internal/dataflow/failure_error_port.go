@@ -5,14 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
@@ -20,8 +21,7 @@ import (
 )
 
 // failureSink applies each node's on_error policy to the failed rows of one chain. It converts routed rows to dsl.ErrorSchema
-// and buffers them until flush, because a row can fail in the middle of another node's call. Failures should be rare, so it is
-// not optimized.
+// and buffers them until flush, because a row can fail in the middle of another node's call.
 type failureSink struct {
 	routes    map[*dsl.Node]*port // by node, its own error port or the pipeline's `errors`
 	stats     func(*dsl.Node) *monitor.Node
@@ -35,6 +35,8 @@ type failureSink struct {
 	originals *originals
 	empty     *emptyRows
 	waited    waitedRows
+	unread    unreadColumns
+	encoder   rowEncoder
 	entering  *redrive.Entry    // the redriven record whose rows are passing through a split's chain, or nil
 	entered   *RedriveIndex     // finds redriven records in chains that no split runs; may be nil
 	rebuild   *redrive.Failures // nil unless the chain rebuilds state
@@ -95,7 +97,13 @@ type errorRows struct {
 	depth  int // 1: rows that failed; 2: error rows that failed; and so on
 }
 
+// spareErrorRows holds empty errorRows, whose buffers have grown.
+var spareErrorRows sync.Pool
+
 func newErrorRows() *errorRows {
+	if r, ok := spareErrorRows.Get().(*errorRows); ok {
+		return r
+	}
 	r := &errorRows{}
 	for _, c := range dsl.ErrorSchema.Columns {
 		r.cols = append(r.cols, columnar.NewBuffer(c.Type, 16))
@@ -109,6 +117,16 @@ func (r *errorRows) batch() *columnar.Batch {
 		b.Cols = append(b.Cols, c.Array())
 	}
 	return b
+}
+
+// release ends the use of r and of its batch.
+func (r *errorRows) release() {
+	for _, c := range r.cols {
+		c.Reset(c.Type)
+	}
+	r.traces.Reset()
+	r.depth = 0
+	spareErrorRows.Put(r)
 }
 
 // row records a decoded row that failed at a node.
@@ -144,24 +162,38 @@ func (s *failureSink) describe(r *errorRows, b *columnar.Batch, row int32) {
 	}
 	appendOrNull(r.cols[6], key)
 	appendOrNull(r.cols[7], value)
-	r.cols[8].AppendBytes(rowJSON(b, row))
+	r.cols[8].AppendBytes(s.encoder.encode(b, row))
 }
 
-// withoutUnread returns b without the columns that are null in a row only because nothing reads them.
+// unreadColumns holds what withoutUnread needs for the next row of the same node and schema.
+type unreadColumns struct {
+	node    *dsl.Node
+	indexes []int
+	batch   columnar.Batch // the last result
+}
+
+// withoutUnread returns b without the columns that are null in a row only because nothing reads them. The result is valid
+// until the next call.
 func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32) *columnar.Batch {
-	return withoutNulls(s.recent.UnusedAt(node), b, row)
-}
-
-// withoutNulls returns b without those of the given columns that are null in a row.
-func withoutNulls(unread preview.Columns, b *columnar.Batch, row int32) *columnar.Batch {
-	c := *b
-	c.Cols = slices.Clone(b.Cols)
-	for i, column := range b.Schema.Columns {
-		if unread[column.Name] && c.Cols[i] != nil && c.Cols[i].IsNull(int(row)) {
-			c.Cols[i] = nil
+	u := &s.unread
+	if u.node != node || u.batch.Schema != b.Schema {
+		u.node, u.indexes = node, u.indexes[:0]
+		unused := s.recent.UnusedAt(node)
+		for i, column := range b.Schema.Columns {
+			if unused[column.Name] {
+				u.indexes = append(u.indexes, i)
+			}
 		}
 	}
-	return &c
+	cols := append(u.batch.Cols[:0], b.Cols...)
+	for _, i := range u.indexes {
+		if cols[i] != nil && cols[i].IsNull(int(row)) {
+			cols[i] = nil
+		}
+	}
+	u.batch = *b
+	u.batch.Cols = cols
+	return &u.batch
 }
 
 // undecoded records a source record that failed to decode.
@@ -261,15 +293,17 @@ func (s *failureSink) fail(err error) {
 // sink that cannot encode its own error rows, stops the pipeline.
 func (s *failureSink) flush() error {
 	defer func() { s.depth = 0 }()
+	s.unread = unreadColumns{} // it would keep a batch in memory
 	for len(s.order) > 0 && s.err == nil {
 		node := s.order[0]
 		s.order = s.order[1:]
 		r := s.rows[node]
-		delete(s.rows, node) // the batch owns the buffers now
+		delete(s.rows, node) // rows that fail during the push need other buffers
 		s.depth = r.depth
 		if err := s.routes[node].Push(r.batch()); err != nil {
 			return err
 		}
+		r.release()
 	}
 	return s.err
 }
@@ -360,7 +394,7 @@ func origin(b *columnar.Batch, row int32) string {
 	if b.Pos == nil || b.Pos.From != nil {
 		return ""
 	}
-	return fmt.Sprintf("%s:%d", b.Pos.Split, b.Pos.Offset[row])
+	return b.Pos.Split + ":" + strconv.FormatInt(b.Pos.Offset[row], 10)
 }
 
 func appendOrNull(c *columnar.Buffer, v []byte) {

@@ -1,11 +1,12 @@
 package dataflow
 
 import (
-	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 	"time"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,10 +17,24 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// rowJSON encodes a row as a JSON object, omitting columns that are nil. Bytes become
-// base64, timestamps RFC 3339, and non-finite floats strings.
-func rowJSON(b *columnar.Batch, row int32) []byte {
-	return appendObject(nil, b, row, b.Schema.Entries())
+// rowJSON encodes a row as a JSON object, omitting columns that are nil. Unlike a sink's encoder it has a notation for
+// every value. That notation must not change, since the keys of late rows are hashes of it.
+func rowJSON(b *columnar.Batch, row int32) []byte { return new(rowEncoder).encode(b, row) }
+
+// rowEncoder is rowJSON for many rows. The zero value is ready.
+type rowEncoder struct {
+	schema  *columnar.Schema // of the last row
+	entries []columnar.Entry
+	text    []byte
+}
+
+// encode returns a row's JSON, which is valid until the next call.
+func (e *rowEncoder) encode(b *columnar.Batch, row int32) []byte {
+	if b.Schema != e.schema {
+		e.schema, e.entries = b.Schema, b.Schema.Entries()
+	}
+	e.text = appendObject(e.text[:0], b, row, e.entries)
+	return e.text
 }
 
 func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.Entry) []byte {
@@ -38,24 +53,12 @@ func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.E
 		if len(out) > begin {
 			out = append(out, ',')
 		}
-		name, _ := json.Marshal(e.Name)
-		out = append(append(out, name...), ':')
+		out = append(appendString(out, e.Name), ':')
 		if e.Column < 0 {
 			out = appendObject(out, b, row, e.Entries)
-			continue
+		} else {
+			out = appendValue(out, b.Schema.Columns[e.Column].Type, b.Cols[e.Column], int(row))
 		}
-		if t := b.Schema.Columns[e.Column].Type; t.Kind == columnar.List {
-			var err error
-			if out, err = codec.AppendJSON(out, t, b.Cols[e.Column], int(row)); err != nil {
-				out = append(out, "null"...)
-			}
-			continue
-		}
-		v, err := json.Marshal(jsonValue(b.Cols[e.Column], b.Schema.Columns[e.Column].Type.Kind, int(row)))
-		if err != nil {
-			v = []byte("null")
-		}
-		out = append(out, v...)
 	}
 	return append(out, '}')
 }
@@ -69,33 +72,42 @@ func appendUndeclared(out []byte, b *columnar.Batch, row int32, column int) ([]b
 	return undeclared.NewFilter(undeclared.Beside(b.Schema, column)).Append(out, scalar.Text(objects.Value(int(row))))
 }
 
-func jsonValue(a arrow.Array, kind columnar.Kind, row int) any {
-	if a.IsNull(row) {
-		return nil
-	}
-	switch a := a.(type) {
-	case *array.Boolean:
-		return a.Value(row)
-	case *array.Int64:
-		return a.Value(row)
-	case *array.Float64:
-		if v := a.Value(row); math.IsNaN(v) || math.IsInf(v, 0) {
-			return fmt.Sprint(v)
+func appendValue(out []byte, t columnar.Type, col arrow.Array, row int) []byte {
+	if texts, ok := col.(*array.String); ok && !col.IsNull(row) {
+		if t.Kind == columnar.JSON {
+			if compact, err := json.Marshal(json.RawMessage(scalar.Text(texts.Value(row)))); err == nil && texts.ValueLen(row) > 0 {
+				return append(out, compact...)
+			}
 		}
-		return a.Value(row)
-	case *array.Decimal64:
-		return json.Number(columnar.AppendDecimal(nil, int64(a.Value(row)), columnar.ScaleOf(a)))
-	case *array.Timestamp:
-		return time.UnixMicro(int64(a.Value(row))).UTC().Format(time.RFC3339Nano)
-	case *array.Date64:
-		return string(columnar.AppendDate(nil, int64(a.Value(row))))
-	case *array.String:
-		if v := a.Value(row); kind == columnar.JSON && json.Valid([]byte(v)) {
-			return json.RawMessage(v)
-		}
-		return a.Value(row)
-	case *array.Binary:
-		return base64.StdEncoding.EncodeToString(a.Value(row))
+		return appendString(out, texts.Value(row))
 	}
-	return nil
+	if floats, ok := col.(*array.Float64); ok && !col.IsNull(row) {
+		return appendFloat(out, floats.Value(row))
+	}
+	if encoded, err := codec.AppendJSON(out, t, col, row); err == nil {
+		return encoded
+	}
+	if times, ok := col.(*array.Timestamp); ok { // its year does not have four digits
+		return appendString(out, time.UnixMicro(int64(times.Value(row))).UTC().Format(time.RFC3339Nano))
+	}
+	return append(out, "null"...) // a list with a value that JSON lacks
+}
+
+func appendFloat(out []byte, x float64) []byte {
+	if math.IsNaN(x) || math.IsInf(x, 0) {
+		return appendString(out, fmt.Sprint(x))
+	}
+	return jsontext.AppendFloat(out, x, 64)
+}
+
+// appendString appends what json.Marshal returns for s, which has more escapes than a sink writes.
+func appendString(out []byte, s string) []byte {
+	for _, c := range s {
+		switch {
+		case c < ' ', c == '"', c == '\\', c == '<', c == '>', c == '&', c == '\u2028', c == '\u2029', c == utf8.RuneError:
+			quoted, _ := json.Marshal(s)
+			return append(out, quoted...)
+		}
+	}
+	return append(append(append(out, '"'), s...), '"')
 }

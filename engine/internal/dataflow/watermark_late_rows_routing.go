@@ -134,11 +134,10 @@ func (r *lateRouter) stop(b *columnar.Batch, rows, final []int32, remedy string)
 // errorRows returns late rows as a batch of dsl.ErrorSchema.
 func (r *lateRouter) errorRows(b *columnar.Batch, rows, final []int32) *columnar.Batch {
 	fails, all := r.chain.fails, newErrorRows()
-	unread := fails.recent.UnusedAt(r.node)
 	for _, row := range rows {
 		all.cols[0].AppendString(r.node.Name)
 		all.cols[1].AppendString(r.cause(b, row, final).Error())
-		fails.describe(all, withoutNulls(unread, b, row), row)
+		fails.describe(all, fails.withoutUnread(r.node, b, row), row)
 	}
 	return all.batch()
 }

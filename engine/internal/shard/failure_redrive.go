@@ -164,8 +164,14 @@ func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writ
 	if !plan.WritesDeadLetters(sink) {
 		return w
 	}
-	stamp := s.stamp
-	return deadLetterWriter{w, w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
+	var header client.Header
+	stamp, epoch := s.stamp, uint64(0) // that of header
+	return deadLetterWriter{w, w.(*commit.TaskWriter), func() client.Header {
+		if open := s.Last.Number.Load() + 1; open != epoch {
+			header, epoch = stamp.Header(open), open
+		}
+		return header
+	}}
 }
 
 // deadLetterWriter adds the stamp header to each record of a sink of dead letters.
