@@ -3,9 +3,11 @@ package program
 import (
 	"encoding/json"
 	"slices"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -16,6 +18,8 @@ type Output[T any] struct {
 	schema *columnar.Schema
 	key    []spec.Value
 	match  *bind.Match[T]
+
+	decoders sync.Pool // of FromJSON
 }
 
 // NewOutput fails unless each field of T has a column. key is that of a table.
@@ -25,7 +29,7 @@ func NewOutput[T any](schema *columnar.Schema, key []spec.Value) (*Output[T], er
 		return nil, err
 	}
 	match, err := row.Match(schema)
-	return &Output[T]{schema, key, match}, err
+	return &Output[T]{schema: schema, key: key, match: match}, err
 }
 
 // Each calls do with every selected row of b: its index, and its value or why it has none.
@@ -73,16 +77,19 @@ func (o *Output[T]) All(b *columnar.Batch) (values []T, failed error) {
 	return values, nil
 }
 
-// FromJSON is All for rows in the format json.
-func (o *Output[T]) FromJSON(rows []json.RawMessage) ([]T, error) {
-	decoder, err := newDecoder(o.schema)
-	if err != nil {
-		return nil, err
+// FromJSON is All for rows in the format json. It is safe for concurrent use.
+func (o *Output[T]) FromJSON(rows []json.RawMessage) (_ []T, err error) {
+	decoder, reused := o.decoders.Get().(codec.Decoder)
+	if !reused {
+		if decoder, err = newDecoder(o.schema); err != nil {
+			return nil, err
+		}
 	}
 	for _, row := range rows {
 		if err := decoder.Decode(row); err != nil {
 			return nil, err
 		}
 	}
+	defer o.decoders.Put(decoder)
 	return o.All(decoder.Flush())
 }

@@ -35,7 +35,7 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 	if err != nil {
 		return nil, err
 	}
-	from, decode, err := decoderOf[T](w.graph, table)
+	decoder, err := cachedDecoder[T](w, table)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +49,9 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 		}
 		values[i] = keyValue(v)
 	}
-	rows, err := w.get(ctx, from, values)
-	if e, ok := errors.AsType[*engine.TableError](err); ok && from != name {
-		e.Table, e.Message = name, strings.ReplaceAll(e.Message, from, name)
+	rows, err := w.get(ctx, decoder.from, values)
+	if e, ok := errors.AsType[*engine.TableError](err); ok && decoder.from != name {
+		e.Table, e.Message = name, strings.ReplaceAll(e.Message, decoder.from, name)
 	}
 	switch {
 	case err != nil:
@@ -59,7 +59,30 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 	case rows.Truncated:
 		return nil, fmt.Errorf("read %s: the key has more than the %d rows that fit an answer", name, len(rows.Rows))
 	}
-	return decode(rows.Rows)
+	return decoder.decode(rows.Rows)
+}
+
+type decoderKey struct {
+	table string
+	value reflect.Type
+}
+
+// tableDecoder holds the results of decoderOf.
+type tableDecoder[T any] struct {
+	from   string
+	decode func([]json.RawMessage) ([]T, error)
+}
+
+// cachedDecoder calls decoderOf until it has succeeded once for a table and a type.
+func cachedDecoder[T any](w *Worker, table engine.Table) (d tableDecoder[T], err error) {
+	key := decoderKey{table.Name, reflect.TypeFor[T]()}
+	if known, ok := w.decoders.Load(key); ok {
+		return known.(tableDecoder[T]), nil
+	}
+	if d.from, d.decode, err = decoderOf[T](w.graph, table); err == nil {
+		w.decoders.Store(key, d)
+	}
+	return d, err
 }
 
 // decoderOf returns the table to read for values of T, and the function that converts its rows.

@@ -54,6 +54,7 @@ type Worker struct {
 	address  address
 	peers    *http.Client
 	site     site
+	decoders sync.Map // a tableDecoder for each decoderKey that Get has used
 
 	alive   context.Context // ends with ErrStopped at Close, or with the failure of the built-in log
 	end     context.CancelCauseFunc
