@@ -3,6 +3,7 @@ package typed
 import (
 	"cmp"
 	"errors"
+	"time"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/bind"
@@ -51,12 +52,19 @@ func (h *handler[Left, Right, State, Out]) Row(c *keyed.Call, input int, row int
 	k := h.begin(c)
 	defer h.end(k)
 	err := h.load(c, &k.State)
+	var began time.Time
+	if c.CallbackTime != nil {
+		began = time.Now()
+	}
 	switch {
 	case err != nil:
 	case input == 0:
 		err = callWith(h.process.Left, k, &h.left, row)
 	default:
 		err = callWith(h.process.Right, k, &h.right, row)
+	}
+	if c.CallbackTime != nil {
+		*c.CallbackTime = time.Since(began)
 	}
 	if h.byClock && h.process.Timer == nil && c.Timer != before && c.Timer != keyed.Never {
 		err = cmp.Or(err, errNoTimer) // no clock may run that would report it later

@@ -103,6 +103,7 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 	core.Results = v.out.Schema().Columns
 	core.NoTimers = checked.process.Timer == nil
 	core.Caches = checked.process.CacheState && !v.state.Skips()
+	core.CouldCache = !checked.process.CacheState && !v.state.Skips()
 	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(n, ctx) }
 	core.State = describeState(core, v.state, checked.process.Migrate)
 	plan, err := core.Plan()

@@ -78,7 +78,7 @@ func (o *operator) callHandler(e entry, at int64, input int, row int32) (failure
 	}
 	defer o.recoverPanic(&failure)
 	c := &o.call
-	*c = Call{Time: at, Timer: e.timer()}
+	*c = Call{Time: at, Timer: e.timer(), CallbackTime: o.callbackTime}
 	decoded := false
 	if o.run.open {
 		c.Cached, decoded = o.run.number(e)

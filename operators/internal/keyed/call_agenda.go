@@ -69,7 +69,11 @@ func (o *operator) callNext(item int) (next int, err error) {
 	if a.rows == nil || a.isRefused(item) {
 		return item + 1, nil
 	}
-	err = o.callRow(item)
+	if o.samplesNext() {
+		err = o.callTimedRow(item)
+	} else {
+		err = o.callRow(item)
+	}
 	if a.times != nil && o.config.Custom { // one watermark can release more rows than slow code handles in an epoch
 		o.stopped = o.rowChecks.due() && o.ctx.State.EpochFull()
 	}

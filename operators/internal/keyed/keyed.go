@@ -24,6 +24,8 @@ package keyed
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
@@ -49,6 +51,8 @@ type Call struct {
 	State []byte // empty if there is none. A Handler may replace it, but not write to it
 	// Cached, unless 0, is the number of the key among the keys whose states a Cache keeps decoded.
 	Cached int
+	// CallbackTime is not nil in the few calls that are timed. The Handler sets it to the time that the user's code takes.
+	CallbackTime *time.Duration
 }
 
 // Handler is the logic of one instance. It collects its results until Emit.
@@ -129,6 +133,8 @@ type Config struct {
 	Custom   bool  // the Handler runs a user's code
 	Caches   bool  // the Handler is a Cache
 	New      func(*operators.Context) (Handler, error)
+	// CouldCache is set if the user could turn Caches on.
+	CouldCache bool
 	// State is set if the Handler is a StateFormatter.
 	State *contract.State
 }
@@ -145,11 +151,12 @@ func (c Config) Plan() (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	warned := new(atomic.Bool)
 	p := &operators.Plan{
 		Output: output, StateVersion: 1, StateLayout: c.Verb, MayFail: true, Positions: true, KeepsTraces: true,
 		Holds: func([][]string) operators.HeldRows { return rowbuffer.Audit(layout.buffer) },
 		New: func() (operators.Operator, error) {
-			return &operator{config: c, waiting: newWaitingRows(layout), results: results{schema: output, keys: verb.NewBuffers(keys)}}, nil
+			return &operator{config: c, warnedOfCopies: warned, waiting: newWaitingRows(layout), results: results{schema: output, keys: verb.NewBuffers(keys)}}, nil
 		},
 	}
 	for _, in := range c.Inputs {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/internal/program/gocall"
 	"github.com/millrace/millrace/operators"
@@ -45,6 +47,10 @@ type operator struct {
 	agenda     agenda
 	run        run
 	overflows  map[statestore.Slot]int // by nearly full key: how many of its rows have failed in the open epoch
+
+	copies         copyCost
+	warnedOfCopies *atomic.Bool   // shared by the instances of a plan
+	callbackTime   *time.Duration // see Call.CallbackTime
 
 	// These describe the running step.
 	out     operators.Output
