@@ -4,7 +4,7 @@ import "slices"
 
 // cost warns about an operator without a key whose work for one row grows with all the others.
 func (l *linter) cost(n *Node) {
-	if !isKeyed(n) || len(n.Op.Key[0]) > 0 || slices.ContainsFunc(n.Inputs, l.areFew) {
+	if l.rowCost(n) || !isKeyed(n) || len(n.Op.Key[0]) > 0 || slices.ContainsFunc(n.Inputs, l.areFew) {
 		return
 	}
 	switch live := slices.ContainsFunc(sourcesOf(n), func(s *Node) bool { return !s.Source.Bounded }); {

@@ -13,6 +13,7 @@
 //   - [ColumnUser] and [Narrower] tell which columns the operator needs.
 //   - [Definer], [Joiner] and [Callbacks.Custom] tell what its state depends on.
 //   - [ClockFilter] and [Deduplicator] limit the input that a rebuild needs.
+//   - [Searcher] tells lint whether the cost of a row can grow.
 //   - [EmptyRower] gives the result of no input, and [KeyIgnorer] spares the engine from passing on keys.
 //
 // While it takes over the state of an earlier version of the pipeline:

@@ -29,6 +29,7 @@ var (
 	_ operator.Forgetter     = (*over)(nil)
 	_ operator.Lister        = (*over)(nil)
 	_ operator.Retractor     = (*over)(nil)
+	_ operator.Searcher      = (*over)(nil)
 	_ operator.Silencer      = (*over)(nil)
 
 	_ operators.EpochFlusher = (*finalOver)(nil)

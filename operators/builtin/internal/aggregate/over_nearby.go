@@ -37,6 +37,9 @@ func (p *overPlan) reach() (rows int) {
 	return rows
 }
 
+// Searches implements operator.Searcher.
+func (p *overPlan) Searches() bool { return p.reach() != anyDistance }
+
 // overNearby lets over compute only the rows near a change, if all calls have a limited reach. State is in the order of
 // the rows' keys, so it cannot tell which rows those are. overNearby therefore remembers the order of each large
 // partition that has been computed whole, in memory and while there is room. A partition without a rowOrder is computed

@@ -26,6 +26,7 @@ var (
 	_ operator.Joiner            = (*commitJoin)(nil)
 	_ operator.Lister            = (*commitJoin)(nil)
 	_ operator.Rereader          = (*commitJoin)(nil)
+	_ operator.Searcher          = (*commitJoin)(nil)
 	_ operator.WatermarkExpecter = (*commitJoin)(nil)
 
 	_ operators.EpochFlusher = (*existenceJoin)(nil)
@@ -59,6 +60,7 @@ var (
 	_ operator.Joiner         = (*lookupJoin)(nil)
 	_ operator.Lister         = (*lookupJoin)(nil)
 	_ operator.Rereader       = (*lookupJoin)(nil)
+	_ operator.Searcher       = (*lookupJoin)(nil)
 	_ operator.RowHolder      = (*lookupJoin)(nil)
 
 	_ operators.EpochFlusher = (*tablesJoin)(nil)
@@ -79,5 +81,6 @@ var (
 	_ operator.Joiner            = (*temporalJoin)(nil)
 	_ operator.Lister            = (*temporalJoin)(nil)
 	_ operator.Rereader          = (*temporalJoin)(nil)
+	_ operator.Searcher          = (*temporalJoin)(nil)
 	_ operator.WatermarkExpecter = (*temporalJoin)(nil)
 )

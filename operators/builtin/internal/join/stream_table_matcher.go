@@ -41,6 +41,9 @@ const (
 	releasedSpace = 4
 )
 
+// Searches implements operator.Searcher.
+func (j *matcher) Searches() bool { return j.index == nil || j.index.Shortlist != nil }
+
 // withIndex calls fn with the index, if there is one.
 func (j *matcher) withIndex(fn func(*table.Index) error) error {
 	if j.index == nil {
