@@ -168,10 +168,9 @@ func TestFinalOverOfALargeBatch(t *testing.T) {
 	checkRigRows(t, "the result", r.scan(), rigOutput{"0 0 0 1 (null) ": 1, "0 0 0 2 (null) ": n - 1})
 }
 
-func TestFinalTopAndExtremesOfATable(t *testing.T) {
+func TestFinalExtremesOfATable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for _, input := range slices.Repeat(overInputs[:2], 2) {
-		checkFinal(t, rng, operatortest.Case{Spec: registered("top"), Table: input, Config: operatortest.Config{"by": "k", "rows": 1 + rng.IntN(30), "order": "v % 50 desc"}}, "")
 		checkFinal(t, rng, operatortest.Case{Spec: registered("aggregate"), Table: input, Config: operatortest.Config{"by": "v", "compute": operatortest.Map{
 			{"a", "max(id)"}, {"b", "min(string(id)) where k == 0"}, {"c", "max(id / 3) where id % 3 == 0"}, {"d", "count_distinct(id)"}}}}, "")
 	}

@@ -21,10 +21,6 @@ var (
 	_ operator.BarrierEmitter = (*top)(nil)
 	_ operator.DueSearcher    = (*top)(nil)
 
-	_ operators.EpochFlusher = (*finalTop)(nil)
-	_ operators.TableScanner = (*finalTop)(nil)
-	_ operator.Forgetter     = (*finalTop)(nil)
-
 	_ operators.EpochFlusher = (*topTable)(nil)
 	_ operators.KeyReader    = (*topTable)(nil)
 	_ operators.TableScanner = (*topTable)(nil)

@@ -22,39 +22,19 @@ func planTopTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit 
 		version = streamVersion
 	}
 	layout := fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.Texts, ", "))
-	create := func(retracts bool) *topTable {
-		t := newTopTable(output, by.Columns, limit, retracts, order)
-		t.lister = lister{in.Inputs[0], by, layout, retracts}
-		t.Uses = operator.Uses{verb.ColumnsOf(in.Inputs[0], order.Programs)}
-		return t
-	}
-	plan := &operators.Plan{
+	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(in.Inputs[0]), Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.Programs), Key: [][]string{by.Names},
 		StateVersion: version, OldestState: 1, StateLayout: layout,
 		Notes: order.Notes, KeepsTraces: true,
-		New: func() (operators.Operator, error) { return create(in.Tables[0] != nil), nil },
-	}
-	if in.Tables[0] != nil {
-		plan.Final = func(p *operators.Plan, _ []string) {
-			p.New = func() (operators.Operator, error) { return finalTop{create(false)}, nil }
-		}
-	}
-	return plan, nil
+		New: func() (operators.Operator, error) {
+			t := newTopTable(output, by.Columns, limit, in.Tables[0] != nil, order)
+			t.lister = lister{in.Inputs[0], by, layout, in.Tables[0] != nil}
+			t.Uses = operator.Uses{verb.ColumnsOf(in.Inputs[0], order.Programs)}
+			return t, nil
+		},
+	}, nil
 }
-
-// finalTop replaces the topTable of a table under operators.Plan.Final. No row is then retracted, so it ranks them like
-// a stream's, and keeps only the leaders.
-type finalTop struct{ *topTable }
-
-// FlushEpoch leaves the results to ScanTable.
-func (f finalTop) FlushEpoch(operators.Output) error {
-	f.traces.Drop(table.ThisEpoch)
-	return f.ranker.rankPending()
-}
-
-// ForgetGroups does nothing, since the scan needs all groups.
-func (finalTop) ForgetGroups(*operator.ForgetPass) error { return nil }
 
 // topTable runs top without a window. Each group stores its top rows, so the undo log has the
 // previous ranking, and the end of an epoch emits the difference.
