@@ -3,6 +3,7 @@ package exchange
 import (
 	"context"
 	"math"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 
@@ -73,12 +74,13 @@ type Inbox struct {
 	mu        sync.Mutex
 	ready     sync.Cond // a message arrived, or the inbox closed
 	senders   []senderQueue
-	next      int // the sender after the last sender that was served
-	blocked   int // senders whose barrier was taken
-	available int // queued messages of unblocked senders
-	batches   int // queued messages with rows, of all senders
-	waiting   int // senders that wait for space
-	woken     int // the sender after the last sender that was woken
+	takable   []uint64 // a bit for each unblocked sender that has a message
+	next      int      // the sender after the last sender that was served
+	blocked   int      // senders whose barrier was taken
+	available int      // queued messages of unblocked senders
+	batches   int      // queued messages with rows, of all senders
+	waiting   int      // senders that wait for space
+	woken     int      // the sender after the last sender that was woken
 	err       error
 
 	interrupted bool
@@ -109,7 +111,7 @@ type Budget struct {
 func (a *Budget) exhausted() bool { return a.Used.Load() >= a.Limit }
 
 func newInbox(senders int, shared *Budget) *Inbox {
-	in := &Inbox{shared: shared, senders: make([]senderQueue, senders)}
+	in := &Inbox{shared: shared, senders: make([]senderQueue, senders), takable: make([]uint64, senders/64+1)}
 	in.ready.L = &in.mu
 	for i := range in.senders {
 		in.senders[i].space.L = &in.mu
@@ -138,6 +140,7 @@ func (in *Inbox) put(sender int, m Message) error {
 	if !q.blocked {
 		in.available++
 	}
+	in.mark(sender)
 	if m.Rows != nil {
 		in.batches++
 		q.bytes += m.Rows.bytes
@@ -233,16 +236,28 @@ func (in *Inbox) Poll(first int) (sender int, m Message, aligned, ok bool) {
 	return sender, m, in.blocked == len(in.senders), true
 }
 
+// pick returns the next sender in turn that has a message to take. A barrier brings a message from each of maybe
+// thousands of senders, so it must not visit them all.
 func (in *Inbox) pick() (int, bool) {
-	n := len(in.senders)
-	for k := range n {
-		i := (in.next + k) % n
-		if q := &in.senders[i]; !q.blocked && q.head < len(q.queue) {
-			in.next = (i + 1) % n
-			return i, true
+	for _, from := range [...]int{in.next, 0} {
+		for i := from; i < len(in.senders); i += 64 - i%64 {
+			if rest := in.takable[i/64] >> (i % 64); rest != 0 {
+				i += bits.TrailingZeros64(rest)
+				in.next = (i + 1) % len(in.senders)
+				return i, true
+			}
 		}
 	}
 	return 0, false
+}
+
+// mark updates a sender's bit in takable.
+func (in *Inbox) mark(sender int) {
+	word, bit := &in.takable[sender/64], uint64(1)<<(sender%64)
+	*word &^= bit
+	if q := &in.senders[sender]; !q.blocked && q.head < len(q.queue) {
+		*word |= bit
+	}
 }
 
 func (in *Inbox) pop(sender int) Message {
@@ -261,6 +276,7 @@ func (in *Inbox) pop(sender int) Message {
 		in.blocked++
 		in.available -= len(q.queue) - q.head
 	}
+	in.mark(sender)
 	in.wake()
 	return m
 }
@@ -273,6 +289,7 @@ func (in *Inbox) Release() {
 		if q := &in.senders[i]; q.blocked {
 			q.blocked = false
 			in.available += len(q.queue) - q.head
+			in.mark(i)
 		}
 	}
 	in.blocked = 0

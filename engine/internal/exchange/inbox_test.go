@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
 func rowsOf(bytes int) Message {
@@ -158,5 +160,35 @@ func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 	all.Wait()
 	if used := shared.Used.Load(); used != 0 {
 		t.Errorf("%d bytes are still counted", used)
+	}
+}
+
+// TestSendersTakeTurns compares the inbox's choice with a visit to each sender in turn.
+func TestSendersTakeTurns(t *testing.T) {
+	for seed := range testseed.Range(20) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		n := 1 + random.IntN(200)
+		in := newInbox(n, &Budget{Limit: Unbounded})
+		for range 2000 {
+			switch step := random.IntN(100); {
+			case step == 0:
+				in.Release()
+			case step < 45:
+				kind := []Kind{WatermarkKind, WatermarkKind, BarrierKind}[step%3]
+				if err := in.put(random.IntN(n), Message{Kind: kind}); err != nil {
+					t.Fatal(err)
+				}
+			default:
+				first, want := random.IntN(n), -1
+				for k := n - 1; k >= 0; k-- {
+					if q := &in.senders[(first+k)%n]; !q.blocked && q.head < len(q.queue) {
+						want = (first + k) % n
+					}
+				}
+				if got, _, _, ok := in.Poll(first); ok != (want >= 0) || ok && got != want {
+					t.Fatalf("seed %d: took from %d (%v), want %d", seed, got, ok, want)
+				}
+			}
+		}
 	}
 }
