@@ -6,7 +6,7 @@
 //
 //  1. A fetch is held only if the last response had records and left none behind. So a backlog never waits.
 //  2. It is held only if records keep coming. A single event or a short burst finds the long poll open.
-//  3. It is held for at most one interval.
+//  3. It is held for at most one interval, unless the pacer's owner knows that no result can be due; see Pacer.PutOff.
 package fetchpace
 
 import (
@@ -17,14 +17,20 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
+// LongInterval is the time between rounds while no result can be due.
+const LongInterval = time.Second
+
 // Pacer starts the rounds of one shard. It is safe for concurrent use.
 type Pacer struct {
 	interval time.Duration
 	ended    wait.Signal
+	resting  atomic.Bool
 
 	mu   sync.Mutex
 	next *Round // nil while no fetch is held
 	last *Round // the latest that has begun
+
+	quietUntil time.Time // see PutOff
 }
 
 // New returns a pacer whose rounds begin on the ticks of an interval. It notifies ended after each.
@@ -47,10 +53,49 @@ func (p *Pacer) FetchBy(t time.Time) bool {
 	if r == nil || !t.Before(r.at) || !r.timer.Stop() {
 		return false
 	}
-	r.at = t
-	r.timer.Reset(time.Until(t))
+	r.moveTo(t)
+	r.requested = true
 	return true
 }
+
+// PutOff tells the pacer that no result can be due before t, or with the zero time that one can. Until then rounds are a
+// second apart. The last of them comes at least half an interval before t, so that the round which brings the result has
+// as few rows as ever. PutOff reports whether the next round skips a tick.
+//
+// While a round has not ended, the caller has not seen all its rows, so the earlier time stands.
+func (p *Pacer) PutOff(t time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last.pending.Load() == 0 || t.IsZero() {
+		p.quietUntil = t
+	}
+	r := p.next
+	if r == nil {
+		return false
+	}
+	if at := p.schedule(r); !r.requested && !at.Equal(r.at) && r.timer.Stop() {
+		r.moveTo(at)
+	}
+	return r.at.Sub(r.tick) > p.interval/2
+}
+
+// schedule returns the tick on which a round begins unless it is requested sooner.
+func (p *Pacer) schedule(r *Round) time.Time {
+	if !p.quietUntil.After(r.tick) {
+		return r.tick
+	}
+	delay := p.quietUntil.Sub(r.tick) - p.interval/2
+	if delay >= LongInterval {
+		return r.longTick
+	}
+	return r.tick.Add(delay.Truncate(p.interval))
+}
+
+// SetResting tells the readers whether anything but records needs them to poll. It returns the previous setting.
+func (p *Pacer) SetResting(on bool) (was bool) { return p.resting.Swap(on) }
+
+// Resting reports the last argument of SetResting. It accepts a nil receiver.
+func (p *Pacer) Resting() bool { return p != nil && p.resting.Load() }
 
 // UnderWay returns how much longer the epoch should wait for a round to end, or 0. The wait is limited, so that one
 // slow broker or blocked reader does not keep the other partitions' results.
@@ -72,9 +117,10 @@ func (p *Pacer) join() *Round {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == nil {
-		left := wait.ToTick(p.interval)
-		p.next = &Round{begun: make(chan struct{}), ended: p.ended, at: time.Now().Add(left)}
-		p.next.timer = time.AfterFunc(left, p.begin)
+		r := &Round{begun: make(chan struct{}), ended: p.ended, tick: time.Now().Add(wait.ToTick(p.interval)), longTick: time.Now().Add(wait.ToTick(LongInterval))}
+		r.at = p.schedule(r)
+		r.timer = time.AfterFunc(time.Until(r.at), p.begin)
+		p.next = r
 	}
 	p.next.Add()
 	return p.next
@@ -94,9 +140,18 @@ type Round struct {
 	ended   wait.Signal
 	pending atomic.Int32 // fetches and readers
 
+	tick, longTick time.Time // the first ticks of the interval and of LongInterval after its first fetch was held
+
 	// The pacer's mutex guards these.
-	at    time.Time // when it begins
-	timer *time.Timer
+	at        time.Time // when it begins
+	timer     *time.Timer
+	requested bool // FetchBy has moved it
+}
+
+// moveTo restarts the round's stopped timer.
+func (r *Round) moveTo(t time.Time) {
+	r.at = t
+	r.timer.Reset(time.Until(t))
 }
 
 // Begun is closed when the fetches may go.

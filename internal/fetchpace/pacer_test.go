@@ -83,3 +83,28 @@ func TestAnEpochWaitsForARound(t *testing.T) {
 		}
 	})
 }
+
+func TestRoundsArePutOffUntilAResultCanBeDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, began := New(interval, wait.NewSignal()), time.Now()
+		if p.PutOff(began.Add(2500 * time.Millisecond)) {
+			t.Error("a round is put off although no fetch is held")
+		}
+		for _, wantMs := range []int64{1000, 2000, 2400, 2500, 2600} {
+			r := p.join()
+			<-r.Begun()
+			p.PutOff(began.Add(time.Hour)) // too early to tell
+			r.Done()
+			if got := time.Since(began).Milliseconds(); got != wantMs {
+				t.Fatalf("a round began after %d ms, want %d", got, wantMs)
+			}
+		}
+		p.join()
+		if !p.PutOff(began.Add(time.Hour)) || p.PutOff(time.Time{}) {
+			t.Error("a waiting round does not follow the time of the next result")
+		}
+		if !p.FetchBy(time.Now().Add(interval/2)) || p.PutOff(began.Add(time.Hour)) {
+			t.Error("a round that was requested is put off")
+		}
+	})
+}

@@ -98,6 +98,8 @@ func (c *Cursor) Poll(ctx context.Context, timeout time.Duration) (*Fetched, err
 	c.f.mu.Lock()
 	if c.held { // nobody looks for records meanwhile, so the partition must not seem quiet
 		timeout += staleAfter
+	} else if c.f.o.Pacer.Resting() { // the next response ends the wait, unless it is overdue
+		timeout += max(time.Until(c.seenAt.Add(idleMaxWait+c.f.o.MaxWait)), 0)
 	}
 	c.f.mu.Unlock()
 	if c.timer == nil {

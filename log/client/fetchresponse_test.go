@@ -87,6 +87,28 @@ func TestPollOutlastsAHeldFetch(t *testing.T) {
 	})
 }
 
+// Barriers restart a resting reader's poll every second. It must still notice a broker that hangs.
+func TestARestingPollEndsOnceTheResponseIsOverdue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pacer := fetchpace.New(100*time.Millisecond, wait.NewSignal())
+		pacer.SetResting(true)
+		f := newTestClient(endless(time.Hour, 0, new(atomic.Int32))).NewFetcher(FetcherOptions{Pacer: pacer})
+		defer f.Close()
+		cur := f.Open(TopicPartition{"t", 0}, 0)
+		if _, err := cur.Next(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		for i, wantsEnd := range []bool{false, true, true} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := cur.Poll(ctx, 100*time.Millisecond)
+			cancel()
+			if ended := err == nil; ended != wantsEnd {
+				t.Errorf("poll %d: %v", i, err)
+			}
+		}
+	})
+}
+
 // The fetch loop follows headers whose checksum only the reader checks. No damage may make it skip a record.
 func TestReaderFindsEveryFlippedBit(t *testing.T) {
 	const atChecksum = 17

@@ -19,7 +19,7 @@
 // A file's name is its subject, followed by one of the topics below.
 //
 //	execution*  building, running and stopping; the watchdog for users' code; trials on supplied rows
-//	epoch*      barriers and reports; limits on input by memory and pace; urgency; whole database transactions
+//	epoch*      barriers and reports; limits on input by memory and pace; urgency; lulls; whole database transactions
 //	source*     the read loop; changefeeds; many files in a shared task; pausing; assigning event times (source_time*)
 //	chain*      stateless operators; combiners; calls of services; table changes; joins by commit
 //	task*       keyed operators; steps; lookups and joins; now() (task_clock*); queries, scans, forgetting windows

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -135,6 +136,8 @@ type Acks struct {
 	Elsewhere func(source *dsl.Node) int64
 
 	WatermarkStatus monitor.WatermarkStatus // without its Needs, which Execution.WatermarkStatus adds
+
+	unsettled atomic.Bool // see Execution.Settled
 
 	input     *epochInput
 	nextInput *epochInput // counts what a split reads after it has reported

@@ -225,6 +225,7 @@ func (ex *Execution) BeginBarrier(e *Epoch) {
 	acks.input = ex.build.input
 	ex.build.input = acks.nextInput
 	acks.EndFlush = e.EndFlush
+	ex.build.stirred.on.Store(false) // now, since a split reads on as soon as it has reported
 	ex.readClock(e)
 	if acks.splits = len(ex.splits); acks.splits == 0 {
 		close(acks.splitsComplete)

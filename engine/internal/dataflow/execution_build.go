@@ -46,6 +46,7 @@ type Builder struct {
 	code     map[*stopwatch.Account]*dsl.Node // see codeAccounts
 
 	hasOutput, hasCorrections outputFlag
+	stirred                   outputFlag // see Execution.Stirred
 
 	combiners   map[plan.Hop]*exchange.Combiners
 	sideChains  []*SideChain
@@ -65,7 +66,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
 		combiners: map[plan.Hop]*exchange.Combiners{}, errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		empty:     &emptyRows{plan: cmp.Or(env.Plan.Pipeline, env.Plan), progress: env.Progress},
-		hasOutput: outputFlag{wakeup: env.Wakeup}, hasCorrections: outputFlag{wakeup: env.Wakeup},
+		hasOutput: outputFlag{wakeup: env.Wakeup}, hasCorrections: outputFlag{wakeup: env.Wakeup}, stirred: outputFlag{wakeup: env.Wakeup},
 		sinks: map[*dsl.Node][]*sinkInput{}, pollers: map[*dsl.Node]*upstreamPoller{},
 		disorders: map[*dsl.Node]*disorder{}, writerBounds: map[*dsl.Node]*atomic.Bool{}, code: codeAccounts(env),
 	}
@@ -405,7 +406,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 	t := &splitTask{
 		node: n, siblings: 1, arrival: b.arrival, chain: c, gate: g, stats: b.env.Progress.Node(n),
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, input: b.input, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
-		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), epochFull: b.env.EpochFull,
+		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), epochFull: b.env.EpochFull, stirred: &b.stirred,
 	}
 	t.setReader(b.ctx, at.Source, at.Split, reader)
 	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads

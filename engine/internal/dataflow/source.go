@@ -31,6 +31,7 @@ type splitTask struct {
 	stats              *monitor.Node
 	warn               func(source, text string)
 	wakeup             wait.Signal // wakes the coordinator
+	stirred            *outputFlag
 	pause              *pause
 	throttle           *pause
 	arrival            *arrivalClock
@@ -176,8 +177,12 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 		return nil
 	}
 	s.pending, s.truncation = nil, nil
+	stays, watermark := rd.AtEnd && bytes.Equal(s.position, rd.Next), s.time.Watermark()
 	if err := s.deliver(ctx, rd); err != nil {
 		return err
+	}
+	if !stays || s.time.Watermark() != watermark {
+		s.stirred.raise()
 	}
 	if s.shared == nil {
 		s.asOf.delivered(rd)
@@ -445,6 +450,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	s.requested.Store(false)
 	s.gate.prev, s.input = req.epoch, req.acks.nextInput
 	s.reportWatermarkStatus(req.acks)
+	s.reportSettled(req.acks)
 	req.acks.split(report, s.redriveQueue.entered)
 	s.redriveQueue.entered = nil
 	return nil

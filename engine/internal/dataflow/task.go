@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/operator"
@@ -21,6 +22,8 @@ type stage struct {
 	tasks    []*task
 	exchange *exchange.Exchange
 	lookup   *lookup // nil unless the operator is a lookup
+
+	forecast eventtime.Forecast // the coordinator owns it; see Execution.UntilWindowEnds
 }
 
 // task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.

@@ -37,6 +37,7 @@
 //	upstream_writers.go   what the pipelines that write a topic have committed
 //	reason.go, status.go  why a watermark has moved, and why it stands
 //	summary.go            what shards tell each other
+//	forecast.go           when a watermark that keeps pace with the clock reaches a time
 //	time_index.go         what an epoch adds to a partition's index of event times
 //
 // # Terms

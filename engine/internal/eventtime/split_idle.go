@@ -1,6 +1,7 @@
 package eventtime
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
@@ -151,4 +152,19 @@ func (s *Split) startAfterFastClock(now time.Time) {
 	if s.fast.Since != 0 && s.watermark == columnar.MinTime && s.progress.source.highestBefore(now) == columnar.MinTime {
 		s.raise(Target{Sub(s.fast.Since, s.disorder), SilenceClock})
 	}
+}
+
+// Settled reports whether the split has caught up, and only new rows can move its watermark or make it idle within some time.
+func (all *Sources) Settled(s *Split, within time.Duration) bool {
+	switch {
+	case s.atEndSince.IsZero() || s.Writer() != "" || s.EndsAhead():
+		return false
+	case s.progress == nil || !s.CanIdle():
+		return true
+	case !s.idle:
+		return s.quiet+within < s.idleAfter
+	}
+	of := s.progress.source
+	ahead := func(g *group) bool { return g.highestOrRequested() > s.watermark }
+	return of.highest <= s.watermark && (of.waits || !slices.ContainsFunc(of.groups, ahead))
 }

@@ -19,7 +19,7 @@
 //
 //	shard*.go       the Shard, how it builds an execution, its right to commit, and the request to stop
 //	takeover*.go    the stages of a take-over: ACLs, fencing, loading the last epoch, the connectors' leadership
-//	epoch*.go       the coordinator's loop, when an epoch ends, steps, pauses, and the end-of-input flush
+//	epoch*.go       the coordinator's loop, when an epoch ends, fetch rounds, rests, steps, pauses, and the end-of-input flush
 //	commit*.go      whether an epoch commits, what takes part in the commit, and rewind points
 //	source_*.go     splits that are new, have ended or are gone
 //	sink_*.go       waiting for remote sinks, correcting provisional rows, writing without tasks

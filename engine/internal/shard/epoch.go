@@ -110,6 +110,8 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	}
 	g.Throttle(s.Outboxes.Full())
 	s.txn.StartDeadline(s.EpochMax)
+	s.pacer.SetResting(false)
+	s.pacer.PutOff(time.Time{})
 	s.pause = pausing{}
 	s.applyPause(g)
 	if !s.pause.on {
@@ -224,6 +226,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	}
 	s.open.sweeping = acks.Sweeping || acks.Waiting || !complete || s.ledgers.sweeping()
 	s.epochSucceeded(ex, acks)
+	s.setResting(ex, s.mayRest(ex, acks))
 	if ended && !stopping && !s.Unfinished() && !s.open.sweeping {
 		return true, s.endInput(ctx, ex, e)
 	}

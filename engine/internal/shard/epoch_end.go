@@ -17,7 +17,8 @@ import (
 //	a reader of corrected windows                 likewise, within a budget of fewer commits
 //	nobody                                        after Options.EpochWithoutOutput
 //
-// An epoch that has a backlog, or no rows at all, ends when it is full or after epoch_max; see also pacedTo.
+// An epoch that has a backlog, or no rows at all, ends when it is full or after epoch_max; see also pacedTo. But an
+// epoch without rows lasts like one without output while the shard rests, or has put off its next fetch round.
 
 // correctionIntervals is how many commit intervals lie between the sustained commits of corrected windows. Each commit
 // writes every changed window again, so fewer commits also save records.
@@ -73,6 +74,9 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 	}
 	shortest := max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch())
 	withoutOutput := min(s.EpochWithoutOutput, s.Plan.DiscoverEvery(), ex.UntilArrivalStep(), max(ex.UntilClockChange(), s.EpochMax))
+	if s.pacer.Resting() {
+		withoutOutput = wait.ToTick(withoutOutput)
+	}
 	now := time.Now()
 	saved := s.budget.Wait(now)
 	if _, ok := s.pacer.Holding(); ok && saved > 0 { // commit at the next periodic fetch round, rather than add a round
@@ -91,6 +95,9 @@ func (s *Shard) newEpochEnds(ex *dataflow.Execution) epochEnds {
 // epochEnd returns when the open epoch ends if nothing else happens. Deliveries that keep up do not shorten the epoch,
 // since many small epochs would slow down a pipeline that is behind.
 func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
+	if ex.Stirred() {
+		s.setResting(ex, false)
+	}
 	switch round := s.pacer.UnderWay(); {
 	case s.Owner.Wanted() || s.Outboxes.Urgent() || s.pause.underWay():
 		return ends.shortest
@@ -100,12 +107,15 @@ func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 		return ends.longest
 	case s.open.sweeping || ex.SearchDue():
 		return ends.shortest
-	case !ex.HasRows() && !s.Outboxes.Due():
+	}
+	putOff, urgency := s.putOffRound(ex, ends), ex.Urgency()
+	lull := (putOff || s.pacer.Resting()) && !ex.Stirred() && urgency == dataflow.NobodyWaits
+	if !lull && !ex.HasRows() && !s.Outboxes.Due() {
 		s.fetchWhenDue(ex, ends)
 		return ends.longest
 	}
 	end := ends.withoutOutput
-	switch urgency := ex.Urgency(); {
+	switch {
 	case urgency == dataflow.InputWaits:
 		return ends.shortest
 	case urgency == dataflow.OutputWaits || s.Commits.Due() || s.Last.HasLedgers: // ledgers are corrected at a barrier
@@ -117,6 +127,9 @@ func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 	ex.AdvanceTables()
 	// A split can be behind for a moment with every row. Only a backlog that lasts should end the wait.
 	ends.longest = time.Now().Add(min(s.EpochMax, time.Until(end)))
+	if putOff { // the epoch should include the round that ends the lull
+		ends.longest = ends.longest.Add(s.roundInterval())
+	}
 	return end
 }
 

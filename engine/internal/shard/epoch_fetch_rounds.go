@@ -7,6 +7,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/internal/fetchpace"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Under steady input the sources do not fetch continuously. Their fetches are held, and sent together in rounds; see
@@ -34,6 +36,25 @@ func (s *Shard) withPacer(env connectors.Env, n *dsl.Node) connectors.Env {
 		return env
 	}
 	return env.WithService(s.pacer)
+}
+
+// putOffRound skips the fetch rounds that can bring no result, and reports whether the next round is a later one.
+func (s *Shard) putOffRound(ex *dataflow.Execution, ends *epochEnds) bool {
+	last, ok := s.pacer.Holding()
+	if !ok || s.windows == nil || !s.mayWaitLong() {
+		return false
+	}
+	quiet := ex.UntilWindowEnds(s.windows.Final, last)
+	if s.windows.Corrected {
+		return s.pacer.PutOff(last.Add(min(quiet, ends.corrected.Sub(last))))
+	}
+	if !s.pacer.PutOff(last.Add(quiet)) {
+		return false
+	}
+	if tick := time.Now().Add(wait.ToTick(fetchpace.LongInterval)); tick.Before(ends.withoutOutput) { // commit right after the round
+		ends.withoutOutput = tick
+	}
+	return true
 }
 
 // afterRound returns when to end an epoch that should include all input that arrives until end. It requests a fetch

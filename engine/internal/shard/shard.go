@@ -123,7 +123,8 @@ type Shard struct {
 	budget         commit.Budget
 	slowBudget     commit.Budget // for epochs with only corrected windows as output
 	pacer          *fetchpace.Pacer
-	overrun        int64 // the rows of the epoch that has overrun, for the next execution; see dataflow.Env.Overrun
+	windows        *plan.LastWindows // nil unless all results wait for them, and fetch rounds may be put off
+	overrun        int64             // the rows of the epoch that has overrun, for the next execution; see dataflow.Env.Overrun
 	firstAttempt   firstAttempt
 	endFlush       endFlush
 	temporaryFlush temporaryFlush
@@ -152,6 +153,9 @@ func New(o Options) *Shard {
 	s.budget.Interval = o.Plan.Graph.Options.CommitInterval
 	s.slowBudget.Interval = correctionIntervals * s.budget.Interval
 	s.pacer = fetchpace.New(s.roundInterval(), s.txn.Wakeup)
+	if w, ok := o.Plan.LastWindows(); ok && s.budget.Interval > 0 {
+		s.windows = &w
+	}
 	s.Owner = ownership.New(s.txn.Wakeup)
 	s.Rights = Rights{&s.Options, s.Last}
 	s.released = releasedSplits{plan: o.Plan, last: s.Last}
