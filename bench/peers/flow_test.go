@@ -38,3 +38,16 @@ func TestResultDue(t *testing.T) {
 		}
 	}
 }
+
+// The filter seemed to lose rows, because those of one auction had the same key.
+func TestOnlyUpdatesReplaceResults(t *testing.T) {
+	for updates, want := range map[bool]int{false: 2, true: 1} {
+		results := newRows(millrace, 0)
+		add := work{updates: updates}.adding(results)
+		add([]byte("7"), []byte(`{"price":1}`))
+		add([]byte("7"), []byte(`{"price":2}`))
+		if err := results.finish(); err != nil || results.total != want {
+			t.Errorf("updates %v: %d rows, %v; want %d", updates, results.total, err, want)
+		}
+	}
+}

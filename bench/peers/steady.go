@@ -24,13 +24,14 @@ func steadyWorks(o options) []work {
 		{name: "tumbling100k", path: tumbling, flow: flow{rate: 100_000}, timed: true},
 		{name: "tumbling10k", path: tumbling, timed: true},
 		{name: "tumbling1k", path: tumbling, flow: flow{rate: 1000}, timed: true},
+		{name: "corrected1k", path: "steady/corrected", flow: flow{rate: 1000}, updates: true},
 		{name: "filter10k", path: filter, timed: true},
 		{name: "filter1k", path: filter, flow: flow{rate: 1000}, timed: true},
 		{name: "pipelines", path: tumbling, flow: flow{rate: 1000}, pipelines: 20, label: "tumbling, 20 pipelines"},
 		{name: "partitions", path: tumbling, partitions: 256, label: "tumbling, 256 partitions"},
 		{name: "join10k", path: "steady/join", flow: flow{paired: true}},
 		{name: "go10k", path: "steady/go"},
-		{name: "totals10k", path: "engines/totals", flow: flow{keys: o.keys / 2}, label: fmt.Sprintf("count and sum, %g M keys", float64(o.keys)/2e6)},
+		{name: "totals10k", path: "engines/totals", flow: flow{keys: o.keys / 2}, updates: true, label: fmt.Sprintf("count and sum, %g M keys", float64(o.keys)/2e6)},
 		{name: "requests", path: tumbling, part: logPart, label: "small requests"},
 	}
 	for i := range works {
@@ -143,12 +144,21 @@ func (l *lab) flowThrough(ctx context.Context, w work, t *trial, every time.Dura
 		return err
 	}
 	if t.results != nil {
-		if err := j.finishFlow(ctx, t, t.results.add); err != nil {
+		if err := j.finishFlow(ctx, t, w.adding(t.results)); err != nil {
 			return err
 		}
 	}
 	_, err = j.engine.ask(ctx, "stop")
 	return err
+}
+
+// adding returns what adds a flow's results to rows. A filter passes on the keys of the flow's records, and its
+// results must not replace each other by those keys.
+func (w work) adding(results *rows) func(key, value []byte) {
+	if w.updates {
+		return results.add
+	}
+	return func(_, value []byte) { results.add(nil, value) }
 }
 
 func (j *streamJob) dropResults(ctx context.Context) error {

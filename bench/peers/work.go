@@ -48,6 +48,8 @@ type work struct {
 	instances int
 	// alone is set if the results cannot be compared: they go to files, or depend on the clock.
 	alone bool
+	// updates is set if a result of a flow replaces the earlier one with its key.
+	updates bool
 	// lz4 is set if the input is compressed.
 	lz4 bool
 	// sql is set if the pipeline is the twin in SQL.
