@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/wait"
@@ -34,63 +35,103 @@ sinks:
 
 // folderCost is what a process takes while its pipelines have no input.
 type folderCost struct {
-	Pipelines int     `json:"pipelines"`
-	Log       string  `json:"log"`  // built-in, which is included, or brokers, which are not
-	Rows      int     `json:"rows"` // that each has processed before
-	Cores     float64 `json:"cores"`
-	RSSBytes  int64   `json:"rss_bytes"` // the most, of a sample each second
+	Pipelines  int     `json:"pipelines"`
+	Partitions int32   `json:"partitions"` // of each input
+	Log        string  `json:"log"`        // built-in, which is included, or brokers, which are not
+	Rows       int     `json:"rows"`       // that each has processed before
+	Cores      float64 `json:"cores"`
+	OtherCores float64 `json:"other_cores,omitzero"` // with -against
+	RSSBytes   int64   `json:"rss_bytes"`            // the most, of a sample each second
 }
+
+// The logs under a folder.
+const builtInLog, brokersLog = "built-in", "brokers"
 
 // folderRun is the size of a measurement.
 type folderRun struct {
-	pipelines, rows int
-	rest, period    time.Duration // before a measurement, and of it
+	pipelines  int
+	partitions int32 // more than one needs brokersLog
+	log        string
+	rows       []int // for each pipeline, before each measurement
 }
 
 // idleFolder measures `millrace run FOLDER` from /proc, before and after its pipelines have had rows.
 func idleFolder(ctx context.Context, b *fixture) error {
-	if b.twin != nil || runtime.GOOS != "linux" {
+	if runtime.GOOS != "linux" {
 		return nil
 	}
-	r := folderRun{20, 5000, 35 * time.Second, 30 * time.Second} // the rest outlasts event_time.idle
+	runs := []folderRun{{20, 1, builtInLog, []int{0, 5000}}, {20, 1, brokersLog, []int{0, 5000}}, {200, 1, builtInLog, []int{10}}, {1, 1000, brokersLog, []int{5000}}}
 	if b.quick {
-		r = folderRun{2, 10, 100 * time.Millisecond, 100 * time.Millisecond}
+		runs = []folderRun{{2, 1, builtInLog, []int{0, 10}}, {2, 3, brokersLog, []int{0, 10}}}
 	}
-	dir := filepath.Join(b.data, "folder")
-	err := os.MkdirAll(filepath.Join(dir, "pipelines"), 0o755)
-	for i := range r.pipelines {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "pipelines", fmt.Sprintf("p%d.yaml", i)), fmt.Appendf(nil, folderYAML, i), 0o644))
-	}
-	if err != nil {
-		return err
-	}
-	if err := r.measure(ctx, b.report, dir, "built-in", "--listen", "127.0.0.1:0", "--registry-listen", "none"); err != nil {
-		return err
-	}
-	node, err := startProcess(filepath.Join(dir, "node"))
-	if err != nil {
-		return err
-	}
-	return errors.Join(r.measure(ctx, b.report, dir, "brokers", "--brokers", node.addr), node.stop())
-}
-
-// measure runs the folder in dir on one kind of log.
-func (r folderRun) measure(ctx context.Context, rep *report, dir, log string, flags ...string) (err error) {
-	run, err := startRun(dir, r.pipelines, append([]string{"pipelines", "--data", log}, flags...)...)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, run.stop()) }()
-	for _, rows := range []int{0, r.rows} {
-		cost := folderCost{Pipelines: r.pipelines, Log: log, Rows: rows}
-		if err == nil {
-			err = errors.Join(r.feed(ctx, run.brokers, rows), wait.For(ctx, r.rest))
+	for _, r := range runs {
+		costs, err := r.measure(ctx, filepath.Join(b.data, b.unique("folder")), b.quick)
+		var theirs []folderCost
+		if err == nil && b.twin != nil {
+			err = b.twin.swap(costs, &theirs)
 		}
 		if err != nil {
 			return err
 		}
-		cost.Cores, cost.RSSBytes, err = sampleProcess(ctx, run.cmd.Process.Pid, r.period)
-		rep.Folders = append(rep.Folders, cost)
+		for i, other := range theirs {
+			costs[i].OtherCores = other.Cores
+		}
+		b.report.Folders = append(b.report.Folders, costs...)
+	}
+	return nil
+}
+
+// measure runs the folder in dir.
+func (r folderRun) measure(ctx context.Context, dir string, quick bool) (costs []folderCost, err error) {
+	rest, period := 65*time.Second, 30*time.Second // the partitions turn idle after 30 s, and follow each other 30 s later
+	if quick {
+		rest, period = 100*time.Millisecond, 100*time.Millisecond
+	}
+	err = os.MkdirAll(filepath.Join(dir, "pipelines"), 0o755)
+	for i := range r.pipelines {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "pipelines", fmt.Sprintf("p%d.yaml", i)), fmt.Appendf(nil, folderYAML, i), 0o644))
+	}
+	if err != nil {
+		return nil, err
+	}
+	flags := []string{"--listen", "127.0.0.1:0", "--registry-listen", "none"}
+	if r.log == brokersLog {
+		var node *process
+		if node, err = startProcess(filepath.Join(dir, "node")); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, node.stop()) }()
+		if err := r.createInputs(ctx, node); err != nil {
+			return nil, err
+		}
+		flags = []string{"--brokers", node.addr}
+	}
+	run, err := startRun(dir, r.pipelines, append([]string{"pipelines", "--data", r.log}, flags...)...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, run.stop()) }()
+	for _, rows := range r.rows {
+		if err := errors.Join(r.feed(ctx, run.brokers, rows), wait.For(ctx, rest)); err != nil {
+			return nil, err
+		}
+		cost := folderCost{Pipelines: r.pipelines, Partitions: r.partitions, Log: r.log, Rows: rows}
+		if cost.Cores, cost.RSSBytes, err = sampleProcess(ctx, run.cmd.Process.Pid, period); err != nil {
+			return nil, err
+		}
+		costs = append(costs, cost)
+	}
+	return costs, nil
+}
+
+func (r folderRun) createInputs(ctx context.Context, node *process) error {
+	cl, err := node.client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for i := 0; i < r.pipelines && err == nil; i++ {
+		_, err = kadm.NewClient(cl).CreateTopic(ctx, r.partitions, 1, nil, fmt.Sprint("in", i))
 	}
 	return err
 }
@@ -190,7 +231,11 @@ func processorSeconds(pid int) (sum float64) {
 
 func printFolderCosts(w io.Writer, costs []folderCost) {
 	for _, c := range costs {
-		fmt.Fprintf(w, "%-12s %d pipelines, %s, after %d rows each: %.1f %% of a core, resident %.0f MB\n",
-			"folder_idle", c.Pipelines, c.Log, c.Rows, 100*c.Cores, float64(c.RSSBytes)/1e6)
+		fmt.Fprintf(w, "%-12s %d pipelines of %d partitions, %s, after %d rows each: %.1f %% of a core, resident %.0f MB",
+			"folder_idle", c.Pipelines, c.Partitions, c.Log, c.Rows, 100*c.Cores, float64(c.RSSBytes)/1e6)
+		if c.OtherCores > 0 {
+			fmt.Fprintf(w, "; %.2f of the time of %s", c.Cores/c.OtherCores, otherBuild)
+		}
+		fmt.Fprintln(w)
 	}
 }
