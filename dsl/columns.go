@@ -36,6 +36,8 @@ func prune(g *Graph, final ...*Node) {
 		switch {
 		case n.Kind == Source:
 			n.Want = sourceColumns(n, wanted[n])
+		case n.Kind == Operator && n.Verb == "unnest" && n.Table == nil && wanted[n] != nil:
+			n.repeated = inOrder(n.Schema, wanted[n])
 		case n.Kind == Operator && n.Op.Key != nil:
 			n.Needs = make([][]string, len(n.Inputs))
 			for i, edges := range n.Inputs {

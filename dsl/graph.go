@@ -115,8 +115,10 @@ type Node struct {
 	DecidesLate bool
 
 	// Want lists the columns of a source that anything downstream reads, in schema
-	// order, its event time included; nil means all.
+	// order, its event time included; nil means all. After WithFinal an unnest of a stream has it too.
 	Want []string
+	// repeated is what WithFinal makes the Want of an unnest.
+	repeated []string
 	// Needs lists, per input of a keyed operator, the columns that it or anything downstream
 	// reads, in schema order; nil, as a whole or for an input, means all.
 	Needs [][]string

@@ -162,6 +162,20 @@ sinks: {out: {from: t, topic: out}}`
 	}
 }
 
+// In a query, the list and the other columns that only unnest reads are not repeated for each element.
+func TestUnnestRepeatsWhatIsRead(t *testing.T) {
+	const nodes = "  s: {from: mem, set: {l: 'split(key + \",x\", \",\")', n: value + 1}}\n  u: {from: s, unnest: {list: 'reverse(l)', as: e}}\n  t: {from: u, map: {e: e, n: n}}"
+	g := finalGraph(t, nodes)
+	at := slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Name == "u" })
+	if want := plan.NewTemporary(g, false).Graph.Nodes[at].Want; !slices.Equal(want, []string{"n", "e"}) || g.Nodes[at].Want != nil {
+		t.Errorf("a query repeats %v, and a pipeline %v", want, g.Nodes[at].Want)
+	}
+	rows, err := runOnce(t.Context(), t, OnceOptions{Graph: g, Parallelism: 2})
+	if want := "k0 1,k1 2,k2 3,k3 4,k4 5,k5 6,x 1,x 2,x 3,x 4,x 5,x 6"; err != nil || len(rows) != 24 || strings.Join(slices.Compact(rows), ",") != want {
+		t.Errorf("%q, %v; want twice %s", rows, err, want)
+	}
+}
+
 func TestWhatWaitsForTheEndOfInput(t *testing.T) {
 	const pairs = "  j: {from: {left: mem, right: mem}, join: {on: value, regular: true, prefix: r_}}\n"
 	const counted = "\n  t: {from: last, aggregate: {compute: {rows: count()}}}"

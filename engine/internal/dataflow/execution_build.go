@@ -264,6 +264,9 @@ func (b *Builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 		return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
 	}
 	b.connect(n, op)
+	if r, ok := op.(operator.Repeater); ok && n.Want != nil {
+		r.RepeatOnly(n.Want)
+	}
 	if err := guard(n, func() error { return op.Open(b.env.Progress.Context(n)) }); err != nil {
 		return nil, err
 	}

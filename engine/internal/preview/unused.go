@@ -11,7 +11,7 @@ import (
 // Columns is a set of column names.
 type Columns map[string]bool
 
-// Unused holds, for each node's output, the columns that nothing reads and that a source or an
+// Unused holds, for each node's output, the columns that nothing reads and that a source, an unnest or an
 // exchange may therefore have replaced with nulls.
 type Unused map[*dsl.Node]Columns
 
@@ -20,10 +20,8 @@ func FindUnused(g *dsl.Graph) Unused {
 	u := Unused{}
 	for _, n := range g.Nodes {
 		u[n] = Columns{}
-		switch n.Kind {
-		case dsl.Source:
-			u[n].addOthers(n.Schema, n.Want)
-		case dsl.Operator:
+		u[n].addOthers(n.Schema, n.Want)
+		if n.Kind == dsl.Operator {
 			for i := range n.Inputs {
 				u.passThrough(n, i)
 			}

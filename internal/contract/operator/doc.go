@@ -23,7 +23,7 @@
 //
 // While the pipeline runs:
 //
-//   - Before Open: [Silencer], [VersionEmitter] and [RowHolder.HoldRows].
+//   - Before Open: [Silencer], [Repeater], [VersionEmitter] and [RowHolder.HoldRows].
 //   - With the input: [Callbacks.SetArrival], [TombstoneSelector], [Rereader] and the rest of [RowHolder].
 //   - Before it passes on a watermark: [WatermarkExpecter].
 //   - To decide when an epoch should end, or how far a silent source's clock may go: [BarrierEmitter] and [DueSearcher].

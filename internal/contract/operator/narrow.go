@@ -17,6 +17,12 @@ type Narrower interface {
 	Reads(input int) []string
 }
 
+// Repeater is a stateless operator that copies an input row into several output rows.
+type Repeater interface {
+	// RepeatOnly is called before Open with the output columns that are read. The others may then be null.
+	RepeatOnly(columns []string)
+}
+
 // NarrowLayout returns the layout of a Narrower that stores some columns of each input. Nil means all.
 func NarrowLayout(whole string, columns [][]string) string {
 	if columns == nil {

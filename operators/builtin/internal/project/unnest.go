@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -162,8 +163,11 @@ type unnest struct {
 	*unnesting
 	eval *verb.Evaluator // of the list
 
-	filled   []arrow.Array // the batch's kept columns, except those with only nulls
-	rows     []int32       // by element: its input row
+	wanted   []string             // see RepeatOnly; nil means all
+	copied   []bool               // by column of the input: it is kept and wanted, and has not only nulls in this batch
+	nulls    []*columnar.Constant // by column of the input; it stands for those that are not copied
+	filled   []arrow.Array        // the batch's copied columns
+	rows     []int32              // by element: its input row
 	elements []int32
 	repeater columnar.Repeater
 	values   []*columnar.Buffer // of the elements
@@ -172,6 +176,11 @@ type unnest struct {
 	cols     []arrow.Array
 }
 
+var _ operator.Repeater = (*unnest)(nil)
+
+// RepeatOnly implements operator.Repeater.
+func (u *unnest) RepeatOnly(columns []string) { u.wanted = columns }
+
 func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	computed, sel, err := u.eval.Run(b, out)
 	if err != nil {
@@ -179,12 +188,7 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	}
 	lists, size := computed[0].(*array.List), 0
 	u.rows, u.elements = u.rows[:0], u.elements[:0]
-	u.filled = u.filled[:0]
-	for i, c := range b.Cols {
-		if u.kept[i] && c != nil && c.NullN() < c.Len() {
-			u.filled = append(u.filled, c)
-		}
-	}
+	u.chooseCopied(b)
 	for _, row := range sel {
 		from, to := lists.ValueOffsets(int(row))
 		if lists.IsNull(int(row)) || from == to {
@@ -209,6 +213,21 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return u.emit(b, lists, out)
 }
 
+// chooseCopied finds the columns of a batch whose values must be repeated.
+func (u *unnest) chooseCopied(b *columnar.Batch) {
+	u.filled, u.copied = u.filled[:0], u.copied[:0]
+	for i, c := range b.Cols {
+		column := b.Schema.Columns[i]
+		if i == len(u.nulls) {
+			u.nulls = append(u.nulls, columnar.NewConstant(column.Type, (*columnar.Buffer).AppendNull))
+		}
+		copied := u.kept[i] && c != nil && c.NullN() < c.Len() && (u.wanted == nil || slices.Contains(u.wanted, column.Name))
+		if u.copied = append(u.copied, copied); copied {
+			u.filled = append(u.filled, c)
+		}
+	}
+}
+
 // repeatedBytes returns the size of the values that each element of a row gets a copy of.
 func (u *unnest) repeatedBytes(row int32) int {
 	size := 8 * (len(u.kept) - len(u.filled))
@@ -229,7 +248,12 @@ func (u *unnest) emit(b *columnar.Batch, lists *array.List, out operators.Output
 		u.gather(u.values[i], column)
 		u.arrs = append(u.arrs, u.values[i].Array())
 	}
-	c := u.repeater.Repeat(b, u.rows, u.kept)
+	c := u.repeater.Repeat(b, u.rows, u.copied)
+	for i, column := range b.Cols {
+		if u.kept[i] && column != nil && !u.copied[i] {
+			c.Cols[i] = u.nulls[i].Array(c.Rows)
+		}
+	}
 	u.cols = arrange(u.unnesting, u.cols[:0], c.Cols, u.arrs)
 	if u.indexed {
 		u.cols = append(u.cols, u.positions(lists))
