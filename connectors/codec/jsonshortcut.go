@@ -76,6 +76,10 @@ func shortNumber(v []byte, p int) (n int64, places, end int) {
 	}
 	n, end = jsonscan.ShortDigits(v, p)
 	if end > 0 && end+1 < len(v) && v[end] == '.' && v[end+1]-'0' <= 9 {
+		if fraction, after := jsonscan.ShortDigits(v, end+1); after > 0 { // unless it has leading zeros
+			places = after - end - 1
+			n, end = n*columnar.PowersOfTen[places]+fraction, after-1
+		}
 		for end++; end < len(v) && v[end]-'0' <= 9; end++ {
 			n, places = n*10+int64(v[end]-'0'), places+1
 		}

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"math"
 	"strconv"
+
+	"github.com/millrace/millrace/internal/text/jsonscan"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // The errors of this package complete a sentence that begins with the text and "is".
@@ -55,6 +58,10 @@ func (d Number) rest(v []byte, start, p int) (Number, int) {
 	if v[p] == '.' {
 		p++
 		first := p
+		if n, end := jsonscan.ShortDigits(v, p); n > 0 && digits+end-p <= 19 { // most fractions, eight digits at a time
+			d.Mantissa = d.Mantissa*uint64(columnar.PowersOfTen[end-p]) + uint64(n)
+			d.Exp, p = p-end, end
+		}
 		for p < len(v) && v[p]-'0' <= 9 {
 			if digits < 19 {
 				d.Mantissa = d.Mantissa*10 + uint64(v[p]-'0')
@@ -148,6 +155,13 @@ func (d Number) Float(text []byte) (float64, error) {
 			f = -f
 		}
 		return f, nil
+	}
+	if 0 < d.Mantissa && d.Mantissa <= math.MaxInt64 && !d.long && -columnar.DecimalDigits <= d.Exp && d.Exp < 0 {
+		units := int64(d.Mantissa)
+		if d.Negative {
+			units = -units
+		}
+		return columnar.DecimalToFloat(units, uint8(-d.Exp)), nil
 	}
 	f, err := strconv.ParseFloat(alias(text), 64)
 	if err != nil {
