@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -130,36 +131,47 @@ func runeCount(s string) int64 {
 	return int64(n + utf8.RuneCountInString(s[n:]))
 }
 
-func lower(dst []byte, s string) ([]byte, error) {
-	return appendMapped(dst, s, 'A', unicode.ToLower), nil
+// letterCase is lower or upper case.
+type letterCase struct {
+	first byte // of the 26 letters of ASCII that change, each by one bit
+	of    func(rune) rune
+	short func() *[shortRunes]rune // of for the characters of up to two bytes, such as Greek and Cyrillic ones
 }
 
-func upper(dst []byte, s string) ([]byte, error) {
-	return appendMapped(dst, s, 'a', unicode.ToUpper), nil
+const shortRunes = 0x800
+
+var lowerCase, upperCase = newLetterCase('A', unicode.ToLower), newLetterCase('a', unicode.ToUpper)
+
+func newLetterCase(first byte, of func(rune) rune) *letterCase {
+	return &letterCase{first, of, sync.OnceValue(func() *[shortRunes]rune {
+		var table [shortRunes]rune
+		for r := range table {
+			table[r] = of(rune(r))
+		}
+		return &table
+	})}
 }
 
-// appendMapped appends s with f applied to every character. Of ASCII, only the 26
-// letters from first on change, and they change by one bit.
-func appendMapped(dst []byte, s string, first byte, f func(rune) rune) []byte {
+func lower(dst []byte, s string) ([]byte, error) { return lowerCase.append(dst, s), nil }
+func upper(dst []byte, s string) ([]byte, error) { return upperCase.append(dst, s), nil }
+
+// append appends s with every character in that case.
+func (c *letterCase) append(dst []byte, s string) []byte {
 	skip := asciiPrefix(s)
-	from, beyond := eachByte*uint64(0x80-first), eachByte*uint64(0x80-first-26)
+	from, beyond := eachByte*uint64(0x80-c.first), eachByte*uint64(0x80-c.first-26)
 	for i := 0; i < skip; i += 8 {
 		w := binary.LittleEndian.Uint64(scalar.Text(s[i:]))
 		letters := (w + from) &^ (w + beyond) & highBits
 		dst = binary.LittleEndian.AppendUint64(dst, w^letters>>2)
 	}
-	for i := skip; i < len(s); i++ {
-		c := s[i]
-		if c >= utf8.RuneSelf {
-			for _, r := range s[i:] {
-				dst = utf8.AppendRune(dst, f(r))
-			}
-			return dst
+	short := c.short()
+	for _, r := range s[skip:] {
+		if r < shortRunes {
+			r = short[r]
+		} else {
+			r = c.of(r)
 		}
-		if c-first < 26 {
-			c ^= 'a' ^ 'A'
-		}
-		dst = append(dst, c)
+		dst = utf8.AppendRune(dst, r)
 	}
 	return dst
 }

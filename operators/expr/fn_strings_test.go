@@ -12,7 +12,7 @@ func TestLongTexts(t *testing.T) {
 		var b strings.Builder
 		for range r.Intn(40) {
 			if r.Intn(30) == 0 {
-				b.WriteString(pick(r, []string{"É", "日", "\xff", "\xaf"}))
+				b.WriteString(pick(r, []string{"É", "ÿ", "ж", "İ", "Ⱥ", "ẞ", "日", "\xff", "\xaf"}))
 			}
 			b.WriteByte("@AZ[`az{//.0\x00\x7f"[r.Intn(14)])
 		}
