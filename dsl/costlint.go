@@ -7,11 +7,11 @@ func (l *linter) cost(n *Node) {
 	if l.rowCost(n) || !isKeyed(n) || len(n.Op.Key[0]) > 0 || slices.ContainsFunc(n.Inputs, l.areFew) {
 		return
 	}
-	switch live := slices.ContainsFunc(sourcesOf(n), func(s *Node) bool { return !s.Source.Bounded }); {
+	switch {
 	case n.Verb == "join" && n.part != nil:
 		l.warn(n.query.locate(n.part.Span.From), "sql-join-pairs", "this join has no equality, so it compares each row with all rows of the other side").Hint =
 			"unless one side is small, add one; for ranges, join the subquery (SELECT * FROM ranges, generate_series(div(lo, 1000), div(hi, 1000)) AS bucket) on div(x, 1000) = bucket AND x BETWEEN lo AND hi"
-	case n.Verb != "over" || !live:
+	case n.Verb != "over" || !isLive(n):
 	case !n.Config.Get("order").Set && readsGroups(n): // each group's share, of which users mostly have few
 	case n.part != nil:
 		l.warn(n.query.locate(n.part.Span.From), "over-all", "this window has no PARTITION BY, so each change computes all rows again, and can rewrite them all").Hint =
@@ -21,6 +21,16 @@ func (l *linter) cost(n *Node) {
 		l.warn(n.Pos, "over-all", "%s has no by, so each change computes all rows again, and can rewrite them all", n.Name).Hint =
 			"unless they are few, rank with top: {rows: 10, ties: true}; for dense_rank, put an aggregate by the value before top, and join its ranks; compute a share where you read the results"
 	}
+}
+
+// isLive reports whether one of a node's sources never ends.
+func isLive(n *Node) bool {
+	return slices.ContainsFunc(sourcesOf(n), func(s *Node) bool { return !s.Source.Bounded })
+}
+
+// mayGrow reports whether an operator can get ever more rows.
+func (l *linter) mayGrow(n *Node) bool {
+	return isLive(n) && !l.areFew(slices.Concat(n.Inputs...))
 }
 
 // readsGroups reports whether the nearest operator with state before n is an aggregate.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
@@ -130,6 +131,9 @@ func (l *linter) late(n *Node) {
 func (l *linter) operator(n *Node) {
 	if n.Kind == Operator {
 		for _, w := range n.Op.Warnings {
+			if w.Rule == operator.CostGrows && !l.mayGrow(n) {
+				continue
+			}
 			if n.part == nil || !slices.Contains(spellingRules, w.Rule) && !isAboutKeys(w) {
 				l.warn(w.Pos, w.Rule, "%s", n.Reword(w.Msg)).Hint = l.g.Hide(w.Hint)
 			}

@@ -1,8 +1,10 @@
 package sql
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
@@ -17,6 +19,7 @@ type group struct {
 	keys, calls definitions
 	mayBeEmpty  bool // without keys and input, it need not have a row
 	wanted      columns
+	whole       columns // see grouping; nil stands for all
 }
 
 func (b *binder) group(input node, at syntax.Span, role string, keys, calls definitions) *group {
@@ -49,7 +52,7 @@ func (g *group) emit(e *emitter) *rows {
 	}
 	r = e.addBounds(r)
 	var config Mapping
-	if r.isTimed() {
+	if r.isTimed() || r.isStream() && e.options.Expire.Code == never && slices.ContainsFunc(g.calls.values(), collectsRows) {
 		config = e.option("expire")
 	}
 	e.noteDatedKeys(r, g.keys.values(), r.isTimed())
@@ -59,6 +62,9 @@ func (g *group) emit(e *emitter) *rows {
 	}
 	return out
 }
+
+// collectsRows reports whether an aggregate's result has all rows of its group. Lint warns of those, unless expire is set.
+func collectsRows(call *expr) bool { return strings.HasSuffix(call.Text, "_agg") }
 
 // aggregate adds the part, with further settings. It keeps the reserved names free.
 func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mapping, reserved ...string) *rows {
@@ -97,11 +103,23 @@ func (g *group) aggregate(e *emitter, r *rows, keys definitions, settings Mappin
 	if added.entries != nil {
 		config = append(config, Entry{"compute", added.flush()})
 	}
-	out := &rows{Output: e.add(&g.header, r, g.role, "aggregate", config).Output, columns: results}
+	part := Part{Verb: "aggregate", Config: append(config, g.firstOnly(results)...), ID: partID(g.scope+g.role, config)}
+	out := &rows{Output: e.addPart(&g.header, r, g.role, part).Output, columns: results}
 	for _, d := range g.calls {
 		out.markAggregate(d.id)
 	}
 	return out
+}
+
+// firstOnly returns the setting that names the arrays of which the query reads only the first element, if there are any.
+func (g *group) firstOnly(results map[int]column) Mapping {
+	first, others := divide(g.calls, func(d definition) bool { return g.whole != nil && !g.whole[d.id] && d.value.Text == "array_agg" })
+	name := func(d definition) string { return results[d.id].name }
+	names, _ := divide(sortedSet(each(first, name)), func(n string) bool { return !slices.Contains(each(others, name), n) })
+	if names == nil {
+		return nil
+	}
+	return Mapping{{"first_only", List(each(names, func(n string) Value { return text(n) }))}}
 }
 
 // key returns a value as a verb can group by it: a list or an object is encoded as text.
@@ -172,7 +190,7 @@ func (g *group) withEmptyRow(e *emitter, r *rows) *rows {
 			again.calls = append(again.calls, definition{flagOf(d.id), call(flag.Span, "any_value", flag)})
 		}
 	}
-	out := again.aggregate(e, r, nil, nil)
+	out := again.copyOnlyRow(e, r)
 	added := newColumns(out)
 	for _, d := range g.calls {
 		// A count allows null only if it was added after input was deleted. That null does not mean 0.
@@ -183,4 +201,36 @@ func (g *group) withEmptyRow(e *emitter, r *rows) *rows {
 	}
 	again.label = again.role
 	return e.set(&again.header, out, added)
+}
+
+// maxValueKeepers is the number of calls that keep values which the aggregate of a table can have.
+const maxValueKeepers = 127
+
+// copyOnlyRow adds the aggregate of a table with at most one row. Its calls are all any_value. If they are too many
+// for the verb, it takes the columns as members of a few objects.
+func (g *group) copyOnlyRow(e *emitter, r *rows) *rows {
+	distinct := sortedSet(each(g.calls, func(d definition) string { return r.nameOf(d.value.Args[0]) }))
+	if len(distinct) <= maxValueKeepers {
+		return g.aggregate(e, r, nil, nil)
+	}
+	var objects Mapping
+	paths := map[string]string{}
+	for names := range slices.Chunk(distinct, maxValueKeepers) {
+		object := fmt.Sprint("values", len(objects)+1)
+		var members []string
+		for i, name := range names {
+			members, paths[name] = append(members, fmt.Sprintf("f%d: %s", i, read(name).Code)), fmt.Sprintf("%s.f%d", object, i)
+		}
+		objects = append(objects, Entry{object, text("min_by({" + strings.Join(members, ", ") + "}, 0)")})
+	}
+	out := &rows{Output: e.add(&g.header, r, g.role, "aggregate", Mapping{{"compute", objects}}).Output, columns: map[int]column{}}
+	added := newColumns(out)
+	for _, d := range g.calls {
+		value := e.held(r, d.value.Args[0])
+		value.Text = text(paths[r.nameOf(d.value.Args[0])])
+		out.columns[d.id] = added.hold(value)
+		out.markAggregate(d.id)
+	}
+	g.label = g.role + "_members"
+	return e.set(&g.header, out, added)
 }

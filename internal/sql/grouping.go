@@ -15,6 +15,7 @@ type grouping struct {
 	sets  []columns // at least one
 	calls collector // the aggregates
 	flags collector // the calls of grouping
+	whole columns   // the aggregates that are read otherwise than by the subscript [1]
 
 	unproven []*expr // keys that are not written, and depend on those that are only by presumedKeys
 }
@@ -23,7 +24,7 @@ type grouping struct {
 func (g *grouping) isGlobal() bool { return len(g.sets) == 1 && g.keys.list == nil }
 
 func (b *binder) bindGrouping(s *syntax.Select, input columns, in *names) *grouping {
-	g := &grouping{at: s.Span, input: input}
+	g := &grouping{at: s.Span, input: input, whole: columns{}}
 	bound := map[*expr]*expr{} // sets share their expressions
 	for _, written := range s.GroupBy {
 		set := columns{}
@@ -87,12 +88,27 @@ func (b *binder) regroup(g *grouping, whole *expr) *expr {
 		case isAggregate(x) && x.Text == "grouping":
 			return b.groupingFlags(g, x)
 		case isAggregate(x):
-			return b.aggregate(g, x)
+			result := b.aggregate(g, x)
+			g.whole[result.ID] = true
+			return result
+		case takesFirstOfArray(x):
+			first := *x
+			first.Args = []*expr{b.aggregate(g, x.Args[0]), x.Args[1]}
+			return &first
 		case x.Kind == syntax.Column && g.input[x.ID]:
 			return b.dependent(g, x)
 		}
 		return nil
 	})
+}
+
+// takesFirstOfArray reports whether x is (array_agg(...))[1].
+func takesFirstOfArray(x *expr) bool {
+	if x.Kind != syntax.Operator || x.Text != "[]" {
+		return false
+	}
+	array, index := x.Args[0], x.Args[1]
+	return isAggregate(array) && array.Text == "array_agg" && index.Kind == syntax.Number && index.Text == "1" && index.Parameter == nil
 }
 
 func (b *binder) aggregate(g *grouping, x *expr) *expr {
@@ -156,8 +172,13 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 		keys[i].value = b.extract(&sets, returnsSet)(key.value)
 	}
 	input = b.expand(input, sets.list)
+	groupBy := func(input node, keys definitions) *group {
+		groups := b.group(input, g.at, "group", keys, calls)
+		groups.whole = g.whole
+		return groups
+	}
 	if len(g.sets) == 1 {
-		return b.checkUnproven(g, b.group(input, g.at, "group", keys, calls))
+		return b.checkUnproven(g, groupBy(input, keys))
 	}
 
 	source := b.share(input)
@@ -173,7 +194,7 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 		for _, flags := range g.flags.list.values() {
 			values = append(values, number(flags.Span, missingKeys(flags.Args, set)))
 		}
-		branches = append(branches, branch{b.group(b.read(source), g.at, "group", keys.only(set), calls), values})
+		branches = append(branches, branch{groupBy(b.read(source), keys.only(set)), values})
 	}
 	ids := each(slices.Concat(keys, calls, g.flags.list), func(d definition) int { return d.id })
 	return b.union(g.at, branches, ids)

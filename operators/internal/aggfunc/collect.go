@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var collectFunction = &Function{
+// Collect is the collect function.
+var Collect = &Function{
 	Name: "collect",
 	Doc: "a list of the non-null values, ordered by event time, source partition and offset; over a table, by value. A list " +
 		"over 8 MiB (250,000 numbers) sends the result to the `errors` side output",
@@ -37,6 +38,7 @@ func planCollect(arg columnar.Type, boxed bool) (*Plan, error) {
 type collected struct {
 	valueList
 	entry []byte
+	first *firstEntry // nil unless the call is a FirstExcerpt
 }
 
 const entryHeader = 8 * rankWords
@@ -67,6 +69,9 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 // addEntries appends entries of the given size. They are nil if their list has overflowed.
 func (c *collected) addEntries(t *statestore.Table, s statestore.Slot, entries []byte, size uint64) error {
 	used := t.Words()[s+c.size]
+	if c.first != nil && max(used, size) <= maxCollected {
+		return c.keepFirst(t, s, entries)
+	}
 	t.Words()[s+c.size] = used + size
 	if used+size > maxCollected {
 		return t.SetBlob(s, c.blob, nil)

@@ -1,9 +1,6 @@
 package aggfunc
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -78,12 +75,6 @@ func (c *collectedSet) add(t *statestore.Table, s statestore.Slot, values []byte
 	t.Words()[s+c.size] = uint64(size)
 	c.kept = append(c.kept, make([]byte, max(size/2, minSetRoom))...)
 	return t.SetBlob(s, c.blob, c.kept)
-}
-
-func (c *collectedSet) distinct(values []byte) [][]byte {
-	sorted := c.split(values, 0)
-	slices.SortFunc(sorted, bytes.Compare)
-	return slices.CompactFunc(sorted, bytes.Equal)
 }
 
 func (c *collectedSet) Merge(m *Merge) (err error) {

@@ -22,6 +22,7 @@
 //   - Distinct counts: distinct.go, shareddistinct.go, approxdistinct.go.
 //   - Percentiles: percentile.go, histogram.go, exactpercentile.go, finalpercentile.go.
 //   - Lists of values: collect*.go, valuelist.go.
+//   - Lists of which an expression needs one value, as for the mode: excerpt*.go.
 //   - Functions over a table: multiset.go, table*.go.
 //   - Functions over trailing windows: tracker.go, trailing*.go.
 //   - Encodings and layouts of state: encodedvalues.go, wordlist.go, fieldorder.go.

@@ -131,7 +131,7 @@ type pivotPercentile struct {
 	retracted bool // in this epoch
 	groups    []statestore.Changed
 	value     [8]byte
-	bound     []byte
+	pivot     []byte
 }
 
 func (k *pivotPercentile) words(t *statestore.Table, s statestore.Slot) []uint64 {
@@ -181,57 +181,22 @@ func (k *pivotPercentile) Finalize(g *Groups) error {
 		if int64(k.words(g.Table, group)[pivotTally]) <= 0 {
 			continue
 		}
-		if err := k.movePivot(g, group); err != nil {
+		if err := k.move(g, group); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// movePivot goes down until the pivot is not above the percentile's rank, and then up to that rank and the next.
-func (k *pivotPercentile) movePivot(g *Groups, group statestore.Slot) error {
+// move puts the pivot at the percentile's rank.
+func (k *pivotPercentile) move(g *Groups, group statestore.Slot) error {
 	w := k.words(g.Table, group)
-	rank := uint64(k.of.rank(w[pivotTally]))
-	if w[pivotBelow] > rank {
-		err := k.walk(g, group, int(w[pivotBelow]-rank), true, func(key, rows uint64) bool {
-			w[pivotKey] = key
-			w[pivotBelow] -= rows
-			return w[pivotBelow] > rank
-		})
-		if err != nil {
-			return err
-		}
-	}
-	below := w[pivotBelow]
-	return k.walk(g, group, int(rank-below)+2, false, func(key, rows uint64) bool {
-		if below <= rank {
-			w[pivotKey], w[pivotBelow] = key, below
-		}
-		w[pivotNext] = key
-		below += rows
-		return below <= rank+1
+	k.pivot = binary.BigEndian.AppendUint64(k.pivot[:0], w[pivotKey])
+	err := k.movePivot(g, group, &k.pivot, &w[pivotBelow], uint64(k.of.rank(w[pivotTally])), func(value []byte) {
+		w[pivotNext] = binary.BigEndian.Uint64(value)
 	})
-}
-
-// walk calls fn with up to limit values from a group's pivot on, or below it, until fn returns false.
-func (k *pivotPercentile) walk(g *Groups, group statestore.Slot, limit int, down bool, fn func(key, rows uint64) bool) (err error) {
-	elements, span := g.Elements[k.location.Element], k.spanOf(g, group, max(limit, 1))
-	k.bound = binary.BigEndian.AppendUint64(append(k.bound[:0], k.group...), k.words(g.Table, group)[pivotKey])
-	if down {
-		span.To, span.Reverse = k.bound, true
-	} else {
-		span.From = k.bound
-	}
-	if k.fetched, err = elements.FetchRange(span, k.fetched[:0]); err != nil {
-		return err
-	}
-	for _, e := range k.fetched {
-		k.element = elements.Key(k.element[:0], e)
-		if !fn(binary.BigEndian.Uint64(k.element[len(k.group):]), elements.Words()[e]) {
-			break
-		}
-	}
-	return nil
+	w[pivotKey] = binary.BigEndian.Uint64(k.pivot)
+	return err
 }
 
 func (k *pivotPercentile) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {

@@ -25,6 +25,7 @@ type Multiset struct {
 	cursor  statestore.Cursor
 	fetched []statestore.Slot
 	element []byte
+	bound   []byte
 }
 
 // NewMultiset returns a multiset that uses the element table at p.
@@ -135,6 +136,53 @@ func (k *Multiset) fetchOne(g *Groups, span statestore.Span) (value []byte, err 
 	}
 	k.element = elements.Key(k.element[:0], k.fetched[0])
 	return k.element[len(k.group):], nil
+}
+
+// movePivot replaces a pivot with the group's value at a rank, and updates the number of rows below it. It goes down until
+// the pivot is not above the rank, and then up. If next is not nil, its last call has the value at the next rank, if any.
+func (k *Multiset) movePivot(g *Groups, group statestore.Slot, pivot *[]byte, below *uint64, rank uint64, next func(value []byte)) error {
+	if *below > rank {
+		err := k.walk(g, group, *pivot, int(*below-rank), true, func(value []byte, rows uint64) bool {
+			*pivot = append((*pivot)[:0], value...)
+			*below -= rows
+			return *below > rank
+		})
+		if err != nil {
+			return err
+		}
+	}
+	passed := *below
+	return k.walk(g, group, *pivot, int(rank-passed)+2, false, func(value []byte, rows uint64) bool {
+		if passed <= rank {
+			*pivot, *below = append((*pivot)[:0], value...), passed
+		}
+		if next != nil {
+			next(value)
+		}
+		passed += rows
+		return passed <= rank+1
+	})
+}
+
+// walk calls fn with up to limit values of a group from a pivot on, or below it, until fn returns false.
+func (k *Multiset) walk(g *Groups, group statestore.Slot, pivot []byte, limit int, down bool, fn func(value []byte, rows uint64) bool) (err error) {
+	elements, span := g.Elements[k.location.Element], k.spanOf(g, group, max(limit, 1))
+	k.bound = append(append(k.bound[:0], k.group...), pivot...)
+	if down {
+		span.To, span.Reverse = k.bound, true
+	} else {
+		span.From = k.bound
+	}
+	if k.fetched, err = elements.FetchRange(span, k.fetched[:0]); err != nil {
+		return err
+	}
+	for _, e := range k.fetched {
+		k.element = elements.Key(k.element[:0], e)
+		if !fn(k.element[len(k.group):], elements.Words()[e]) {
+			break
+		}
+	}
+	return nil
 }
 
 // tableDistinct is count_distinct over a table.

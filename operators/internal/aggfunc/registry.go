@@ -14,7 +14,7 @@ import (
 
 // Builtins lists Millrace's own functions in documentation order. A new one sets Fallback.
 var Builtins = []*Function{Count, Sum, minFunction, maxFunction, avgFunction, CountDistinct,
-	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, collectFunction,
+	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, Collect,
 	collectDistinctFunction, medianFunction, Percentile, p50Function, p75Function, p90Function, p95Function, p99Function,
 	exactPercentileFunction, PercentileDisc, stddevFunction, varianceFunction}
 

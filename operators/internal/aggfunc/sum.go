@@ -85,6 +85,17 @@ func (c intSum) add(p *Input, arg arrow.Array) {
 	}
 }
 
+// addValue adds a value to the words of a group, or subtracts it.
+func (c intSum) addValue(group []uint64, v int64, subtract bool) {
+	op := bits.Add64
+	if subtract {
+		op = bits.Sub64
+	}
+	low, carry := op(group[c.word], uint64(v), 0)
+	group[c.word] = low
+	group[c.word+1], _ = op(group[c.word+1], uint64(v>>63), carry)
+}
+
 func (c intSum) merge(m *Merge) {
 	into, from := m.Into.Table.Words()[c.word:], m.From.Table.Words()[c.word:]
 	for i, s := range m.Src {

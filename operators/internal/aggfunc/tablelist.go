@@ -59,8 +59,7 @@ func (k *tableList) copyTo(g *Groups, group statestore.Slot) error {
 	case len(k.copied) > maxCollected:
 		return k.list.overflow(g.Table, group)
 	}
-	g.Table.Words()[group+k.list.size] = uint64(len(k.copied))
-	return g.Table.SetBlob(group, k.list.blob, k.copied)
+	return k.list.set(g.Table, group, k.copied)
 }
 
 func (k *tableList) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {

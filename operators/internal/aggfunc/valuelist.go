@@ -1,8 +1,10 @@
 package aggfunc
 
 import (
+	"bytes"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -59,6 +61,19 @@ func (l *valueList) split(entries []byte, header int) [][]byte {
 		l.parts, entries = append(l.parts, entries[:n]), entries[n:]
 	}
 	return l.parts
+}
+
+// distinct is like split for values without headers, but sorts them and drops the duplicates.
+func (l *valueList) distinct(values []byte) [][]byte {
+	sorted := l.split(values, 0)
+	slices.SortFunc(sorted, bytes.Compare)
+	return slices.CompactFunc(sorted, bytes.Equal)
+}
+
+// set replaces a group's entries.
+func (l *valueList) set(t *statestore.Table, s statestore.Slot, entries []byte) error {
+	t.Words()[s+l.size] = uint64(len(entries))
+	return t.SetBlob(s, l.blob, entries)
 }
 
 func (l *valueList) overflow(t *statestore.Table, s statestore.Slot) error {

@@ -47,6 +47,7 @@ var aggregateSpec = &operators.Spec{
 		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m}"},
 		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
 		{Name: "compute", Type: spec.ExprMap, Doc: "column name: an aggregate function, or an expression around some. Without it and without a window, the result is the distinct values of `by`", Example: "{clicks: count(), spend: sum(spend)}"},
+		firstOnlyField,
 		table.ExpireField,
 		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Doc: "when to emit final windows: once, when they close, which is the default; or also at the end of each epoch that changes them (tumbling and session windows only). For corrected windows, `on_change` lets a sink that only appends get every change", Example: "on_change"},
 	},
@@ -99,9 +100,16 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if err == nil && emit == onChange {
 		checkEarly(c, w)
 	}
-	compute := planCompute(c, by.Columns, w, f)
+	excerpts := mergingExcerpts
+	if emit == onChange && w.Gap > 0 { // a conversion merges the fragments, so it could not tell which lists were emitted
+		excerpts = noExcerpts
+	}
+	compute := planCompute(c, by.Columns, w, f, excerpts)
 	if err := c.Err(); err != nil {
 		return nil, err
+	}
+	if emit == onChange {
+		compute.warnOfPercentiles("unless windows stay small, use percentile, which estimates; or remove emit")
 	}
 	output, err := resultSchema(c.Get("compute"), by.Columns, w, f, compute, emit == onChange)
 	if err != nil {

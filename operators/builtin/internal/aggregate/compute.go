@@ -48,6 +48,7 @@ type computation struct {
 	exact      bool            // percentiles are exact; see question.ExactPercentiles
 	windowless bool            // the operator is totals
 	forOver    bool            // the operator is over
+	excerpts   excerptScope
 	// sharedSets is the number of tables of elements that belong to several calls. They come last; see shareSets.
 	sharedSets int
 	// reserved is the number of leading words of a group that belong to no call.
@@ -101,7 +102,8 @@ type call struct {
 	set int
 	bit uint64
 
-	id, definition string // see identify
+	excerpt        aggfunc.Excerpt // what the call keeps of its list, or empty; see compute_excerpts.go
+	id, definition string          // see identify
 	late           operator.LateRule
 	flag           int    // of a late call: its index in computation.flags
 	masked         bool   // each group has a mask word for this call
@@ -144,8 +146,9 @@ func newComputation(r *verb.Reader, by []columnar.Column, w window.Assigner, f *
 
 // planCompute plans the `compute` mapping for rows that are grouped by a key and by windows. It returns nil if the
 // mapping has errors.
-func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
+func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill, excerpts excerptScope) *computation {
 	c := newComputation(r, by, w, f)
+	c.excerpts = excerpts
 	v, before := r.Get("compute"), r.ErrorCount()
 	switch {
 	case len(v.Map) > 0:
@@ -165,6 +168,9 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	}
 	if r.ErrorCount() > before {
 		return nil
+	}
+	if excerpts == mergingExcerpts {
+		c.planExcerpts()
 	}
 	c.assignState()
 	return c
@@ -383,6 +389,7 @@ func (c *computation) withoutWindow(ofTable, final bool) {
 			c.calls[i].plan = f.Final
 		}
 	}
+	c.planExcerpts()
 }
 
 // openTraces opens t, unless elements occupy every state space.

@@ -45,6 +45,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		entries = append(entries, &entry{Entry: e, calls: calls, err: err, results: map[*expr.Call]string{}})
 	}
 	c.definitions = define(entries, r.Schema)
+	firstOnly := firstOnlyEntries(r, list)
 	if !slices.ContainsFunc(entries, func(e *entry) bool { return !e.isCall() }) {
 		for _, e := range entries {
 			r.Add(c.add(e.Entry, e.calls[0], r.Schema))
@@ -66,14 +67,22 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		// Sorted, so that an expression can be rearranged without a change to the state's layout.
 		slices.SortStableFunc(e.calls, func(a, b *expr.Call) int { return strings.Compare(identities[a], identities[b]) })
 		c.entryCombinesCalls = slices.ContainsFunc(e.calls, func(call *expr.Call) bool { return identities[call] != identities[e.calls[0]] })
+		excerpt := c.excerptOf(e, slices.Contains(firstOnly, e.Key))
 		for _, call := range e.calls {
 			id := identities[call]
+			if excerpt != "" {
+				id += keepingPrefix + string(excerpt) + "}"
+			}
 			if combined, is := accepted[id]; is && combined != c.entryCombinesCalls {
 				id += " again"
 			}
 			if columns[id] == "" {
-				columns[id], c.triedArguments = freeName(id, r.Schema), nil
-				r.Add(c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema))
+				columns[id], c.triedArguments = c.columnOf(id, identities[call], excerpt, r.Schema), nil
+				err := c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema)
+				r.Add(err)
+				if err == nil {
+					c.calls[len(c.calls)-1].excerpt = excerpt
+				}
 				if n := len(c.calls); n > 0 && c.late[c.calls[n-1].id] == operator.Accepted {
 					accepted[id] = c.entryCombinesCalls
 				}
@@ -82,6 +91,21 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 			e.results[call], call.NullIf = columns[id], slices.Clone(failures[id])
 		}
 	}
+}
+
+// columnOf names the column of a call. Sinks record these names, so an excerpt takes that of its list, if it is free.
+func (c *computation) columnOf(id, list string, excerpt aggfunc.Excerpt, input *columnar.Schema) string {
+	isTaken := func(name string) bool {
+		return slices.ContainsFunc(c.columns, func(o columnar.Column) bool { return o.Name == name })
+	}
+	if name := freeName(list, input); excerpt != "" && !isTaken(name) {
+		return name
+	}
+	name := freeName(id, input)
+	for isTaken(name) {
+		name = freeName(name+"'", input)
+	}
+	return name
 }
 
 // selectsObject reports whether the result of a call is an object. The operator emits it as one column.

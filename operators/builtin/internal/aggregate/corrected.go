@@ -36,9 +36,18 @@ func planCorrected(c *verb.Reader, by verb.Key, w window.Assigner) (*operators.P
 		}
 		c.Schema = before.Output
 	}
-	compute := planCompute(c, by.Columns, w, nil)
+	excerpts := allExcerpts
+	if w.Gap > 0 {
+		excerpts = mergingExcerpts
+	}
+	compute := planCompute(c, by.Columns, w, nil, excerpts)
 	if err := c.Err(); err != nil {
 		return nil, err
+	}
+	if w.Gap > 0 {
+		compute.warnOfPercentiles("unless sessions stay short, use percentile, which estimates; or state out_of_order in the source's event_time, so that each session has one result")
+	} else {
+		compute.withoutWindow(false, false)
 	}
 	output, err := resultSchema(c.Get("compute"), by.Columns, w, nil, compute, false)
 	if err != nil {
@@ -98,7 +107,6 @@ func planCorrectedGrid(plan *operators.Plan, compute *computation, key []columna
 	}
 	plan.Key = [][]string{(&columnar.Schema{Columns: key}).Names()}
 	compute.key, compute.reserved = verb.Kinds(key), 1 // the number of rows
-	compute.withoutWindow(false, false)
 	compute.assignState()
 	compute.shareSets()
 	compute.convert = convertTotals

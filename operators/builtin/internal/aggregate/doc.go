@@ -19,7 +19,7 @@
 // # Files
 //
 //	aggregate.go  the verb aggregate: its spec, and the plan for event-time windows
-//	compute*.go   `compute`: planning the calls, placing their state, running their accumulators
+//	compute*.go   `compute`: planning the calls, placing their state, running their accumulators, excerpts of lists
 //	window*.go    the windowed operator: closing in steps, cumulative windows, `fill`, early results, look-ups
 //	hopping*.go   hopping windows, merged from panes in memory or a page at a time
 //	session*.go   session windows, merged from fragments

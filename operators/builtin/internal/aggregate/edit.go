@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
@@ -102,10 +103,7 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 	e := &edit{was: was, now: c, from: make([]*call, len(c.descriptions))}
 	for i := range e.from {
 		k := &c.calls[i]
-		at := slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id && o.late == k.late })
-		if at < 0 {
-			at = slices.IndexFunc(was.calls, func(o call) bool { return o.id == k.id })
-		}
+		at := was.sourceOf(k)
 		if at < 0 || !c.meansSameIn(was.zone, k) {
 			continue
 		}
@@ -121,6 +119,20 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 	return e
 }
 
+// sourceOf returns the index of the stored call that has the state of k, or -1. A whole list has that of any excerpt.
+func (s *storedComputation) sourceOf(k *call) int {
+	for _, excerpt := range []aggfunc.Excerpt{k.excerpt, ""} {
+		same := func(o call) bool { return o.id == k.id && o.excerpt == excerpt }
+		if at := slices.IndexFunc(s.calls, func(o call) bool { return same(o) && o.late == k.late }); at >= 0 {
+			return at
+		}
+		if at := slices.IndexFunc(s.calls, same); at >= 0 {
+			return at
+		}
+	}
+	return -1
+}
+
 // Added implements operator.CallEdit.
 func (e *edit) Added() (added []operator.Call) {
 	for i, k := range e.now.Calls() {
@@ -134,7 +146,7 @@ func (e *edit) Added() (added []operator.Call) {
 // Removed implements operator.CallEdit.
 func (e *edit) Removed() (removed []string) {
 	for _, k := range e.was.calls {
-		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id }) {
+		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id && kept.excerpt == k.excerpt }) {
 			removed = append(removed, k.definition)
 		}
 	}
@@ -144,7 +156,13 @@ func (e *edit) Removed() (removed []string) {
 // ChangesResults implements operator.CallEdit.
 func (e *edit) ChangesResults() bool {
 	same := func(a, b call) bool { return a.definition == b.definition && a.late == b.late }
-	return slices.Contains(e.from, nil) || !slices.EqualFunc(e.was.calls, e.now.calls[:len(e.from)], same)
+	var now []call
+	for i, from := range e.from {
+		if first := slices.Index(e.from, from); first == i || e.now.calls[first].excerpt == e.now.calls[i].excerpt { // excerpts divide a call
+			now = append(now, e.now.calls[i])
+		}
+	}
+	return slices.Contains(e.from, nil) || !slices.EqualFunc(e.was.calls, now, same)
 }
 
 // FormerNotes implements operator.CallEdit. It formats the notes as planTotals does, since only totals reads a table.

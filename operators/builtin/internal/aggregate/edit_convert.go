@@ -186,10 +186,11 @@ func (v *converter) fillAddedCalls(to, replayed group, has coverage) error {
 	return nil
 }
 
-// copyCall copies the words and blobs of the call of in the group from, to the call k in the group to.
+// copyCall copies the words and blobs of the call of in the group from, to the call k in the group to. k has more of
+// them if it is an excerpt of the other.
 func copyCall(to group, k *call, from group, of *call) error {
-	copy(to.words()[k.location.Word:][:k.plan.Words], from.words()[of.location.Word:])
-	for i := range k.plan.Blobs {
+	copy(to.words()[k.location.Word:][:of.plan.Words], from.words()[of.location.Word:])
+	for i := range of.plan.Blobs {
 		if err := to.table.SetBlob(to.slot, k.location.Blob+i, from.table.Blob(from.slot, of.location.Blob+i)); err != nil {
 			return err
 		}

@@ -45,6 +45,9 @@ func (v *converter) setMoves() (moves []setMove) {
 		if replayed {
 			from = k
 		}
+		if !from.plan.Elements { // an excerpt finds the values in the list
+			continue
+		}
 		own := setMove{replayed: replayed, from: from.location.Element, to: k.location.Element}
 		moves = append(moves, own)
 		if from.bit == 0 {

@@ -17,7 +17,7 @@ import (
 // State records its layout only as text, which is the same in every release:
 //
 //	layout  by {KEY} [WINDOW] compute CALL, CALL ... [in ZONE]
-//	call    NAME(ARGUMENT: TYPE[|null], ...) [where CONDITION] [keeping {FIELDS}] [#RULE] [of a table]
+//	call    NAME(ARGUMENT: TYPE[|null], ...) [where CONDITION] [keeping {FIELDS or EXCERPT}] [#RULE] [of a table]
 //
 // The words, blobs and sets of each call follow from that text. So a stored layout is read by planning its functions
 // for the types that it names, and then calling assignState, as for the calls in a pipeline's file.
@@ -180,6 +180,12 @@ func (s *storedComputation) addDescribed(d description, note string) bool {
 	if len(d.args) == 0 && d.where != "" {
 		args[0].Program = s.programOf("", d.where)
 	}
+	var excerpt aggfunc.Excerpt
+	if f.IsList() && d.keeping != "" {
+		excerpt = aggfunc.Excerpt(strings.TrimSuffix(strings.TrimPrefix(d.keeping, keepingPrefix), "}"))
+		note, d.keeping = strings.Replace(note, d.keeping, "", 1), ""
+		args[0].Object = excerpt.Merges()
+	}
 	plan, err := planStored(f, args)
 	if err != nil || plan.Layout != d.keeping || d.ofTable != s.usesTableForm(plan) {
 		return false
@@ -189,6 +195,12 @@ func (s *storedComputation) addDescribed(d description, note string) bool {
 	k.masked = k.isLate() && !isNeighbor(f) && !countsFailures(f, d.where)
 	if d.ofTable {
 		k.plan = plan.OverTable
+	}
+	k.excerpt = excerpt
+	if excerpt != "" {
+		if k.plan = aggfunc.PlanExcerpt(f, k.plan, excerpt, s.multisets); k.plan == nil {
+			return false
+		}
 	}
 	if f == aggfunc.CountDistinct {
 		k.distinctArg = d.args[0].text + ": " + args[0].Type.Values()

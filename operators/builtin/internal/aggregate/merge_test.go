@@ -44,7 +44,7 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 		}
 	}
 	r := &verb.Reader{Config: spec.Config{Values: map[string]spec.Value{"compute": v}}, Schema: schema}
-	c := planCompute(r, by, window.Assigner{}, nil)
+	c := planCompute(r, by, window.Assigner{}, nil, noExcerpts)
 	if err := r.Err(); err != nil {
 		t.Fatal(err)
 	}

@@ -25,13 +25,14 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 	if fill := c.Get("fill"); fill.Set {
 		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
 	}
-	list, compute := c.Get("compute"), planCompute(c, by.Columns, window.Assigner{}, nil)
+	list, compute := c.Get("compute"), planCompute(c, by.Columns, window.Assigner{}, nil, allExcerpts)
 	if compute == nil {
 		return nil, c.Err()
 	}
 	key, taken := by.Names, slices.Clone(by.Names)
 	ofTable := in.Tables[0] != nil
 	compute.withoutWindow(ofTable, final)
+	compute.warnOfLists(c)
 	for _, e := range list.Map {
 		if slices.Contains(taken, e.Key) {
 			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)

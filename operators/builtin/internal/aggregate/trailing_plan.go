@@ -29,7 +29,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	if emit := c.Get("emit"); emit.Text == onChange {
 		c.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit")
 	}
-	schema, compute := c.Schema, planCompute(c, by.Columns, window.Assigner{}, nil)
+	schema, compute := c.Schema, planCompute(c, by.Columns, window.Assigner{}, nil, noExcerpts)
 	if compute == nil {
 		return nil, c.Err()
 	}

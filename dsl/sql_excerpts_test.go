@@ -1,0 +1,61 @@
+package dsl_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// The aggregate recognizes these functions by the code that SQL generates for them, so the two must stay in step.
+func TestSQLReachesExcerpts(t *testing.T) {
+	for selected, want := range map[string]string{
+		"mode() WITHIN GROUP (ORDER BY city)":                                "mode asc",
+		"mode() WITHIN GROUP (ORDER BY total DESC) FILTER (WHERE id > 1)":    "mode desc",
+		"percentile_disc(0.25) WITHIN GROUP (ORDER BY city DESC)":            "percentile desc 0.25",
+		"sum(DISTINCT total) FILTER (WHERE id > 1)":                          "sum",
+		"avg(DISTINCT total)":                                                "mean",
+		"(array_agg(city ORDER BY at DESC, id) FILTER (WHERE id > 1))[1]":    "first f2:null f2:desc f3:asc",
+		"(array_agg(total ORDER BY total))[1] + 1":                           "first f1:asc",
+		"(array_agg(city ORDER BY at))[2]":                                   "",
+		"(array_agg(city ORDER BY at))[1], array_agg(city ORDER BY at) AS l": "",
+		"(array_agg(DISTINCT city))[1]":                                      "",
+	} {
+		plan := storedPlan(mustParse(t, shop(fmt.Sprintf("q: {sql: %q}", "SELECT "+selected+" FROM orders"))))
+		_, got, _ := strings.Cut(plan, " keeping {")
+		if got, _, _ = strings.Cut(got, "}"); got != want {
+			t.Errorf("%s keeps %q, want %q", selected, got, want)
+		}
+	}
+}
+
+// A SELECT of 200 sums and maxima without GROUP BY failed with "at most 127 functions that keep values".
+func TestSQLTotalsOfManyFunctions(t *testing.T) {
+	var calls []string
+	for i := range 100 {
+		calls = append(calls, fmt.Sprintf("sum(total + %d) AS s%[1]d, max(total + %[1]d) AS m%[1]d", i))
+	}
+	g := mustParse(t, shop(fmt.Sprintf("q: {sql: %q}", "SELECT "+strings.Join(calls, ", ")+" FROM orders")))
+	if plan := storedPlan(g); !strings.Contains(plan, "min_by({") {
+		t.Errorf("the only row is not copied as objects:\n%s", plan)
+	}
+}
+
+func TestLintNamesCostsThatGrow(t *testing.T) {
+	const early = `q: {from: orders, aggregate: {window: {tumbling: 1h, lateness: 1m}, emit: on_change, compute: {v: '%s(total, 50)'}}}`
+	for operator, want := range map[string]bool{
+		`q: {sql: "SELECT city, array_agg(id) FROM orders GROUP BY city"}`:                         true,
+		`q: {sql: {query: "SELECT city, array_agg(id) FROM orders GROUP BY city", expire: never}}`: false,
+		`q: {sql: "SELECT (array_agg(id ORDER BY at))[1], sum(DISTINCT id) FROM orders"}`:          false,
+		`q: {from: orders, aggregate: {by: [city], compute: {v: collect(id)}}}`:                    true,
+		`q: {from: orders, aggregate: {by: [city], expire: 1d, compute: {v: collect(id)}}}`:        false,
+		`q: {from: orders, aggregate: {window: {tumbling: 1h}, compute: {v: collect(id)}}}`:        false,
+		fmt.Sprintf(early, "exact_percentile"):                                                     true,
+		fmt.Sprintf(early, "percentile"):                                                           false,
+	} {
+		if got := dsl.Lint(mustParse(t, shop(operator))).Error(); strings.Contains(got, "[cost-grows]") != want {
+			t.Errorf("%s: the warning is wanted: %t, but lint gives %s", operator, want, got)
+		}
+	}
+}
