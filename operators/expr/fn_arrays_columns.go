@@ -167,7 +167,8 @@ func joinColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 // accumulate is the column form of reduce. Round k evaluates the closure for element k of each list that has one.
 func (n *closureCall) accumulate(e *Eval, list *vec, f *flatLists, longest int) {
 	// A round can take as long for one row as for all, so a few long lists are better left to the interpreter.
-	if e.abandoned = e.abandoned || longest*e.n > maxIdleCells*(f.total+e.n); !e.charge(0, longest*e.n) {
+	e.abandoned = e.abandoned || longest*e.n > maxIdleCells*(f.total+e.n)
+	if !e.charge(0, longest*e.n) {
 		f.rows = f.rows[:0]
 	}
 	acc := e.newVec(n.acc.kind.lane())

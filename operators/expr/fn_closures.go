@@ -142,7 +142,8 @@ func checkMap(_ *checker, at span, list node, f *closure) (node, *Error) {
 		}
 		return e.listValue(out), nil
 	}, mapColumns)
-	if call.maps = true; !argumentShape(f.body).storedLike(call.shape.elem) { // see maxShapeParts
+	call.maps = true
+	if !argumentShape(f.body).storedLike(call.shape.elem) { // see maxShapeParts
 		call.reduce = nil
 	}
 	return call, nil

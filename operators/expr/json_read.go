@@ -48,7 +48,8 @@ func (s *jsonCursor) decode(m *rowMemory, depth int) error {
 
 // decodeParts is decode for an array or an object, after its bracket.
 func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) error {
-	from, firstName, first := s.at-1, len(m.openNames), len(m.openValues)
+	from := s.at - 1
+	firstName, first := len(m.openNames), len(m.openValues)
 	for s.begun = false; s.more(end); s.begun = true {
 		if end == '}' {
 			name, ok := s.name()

@@ -33,7 +33,8 @@ func (e *Eval) collectCells(l lane, sources []vec, which, at []int32) vec {
 		if i == absent {
 			continue
 		}
-		switch v := &sources[which[k]]; l {
+		v := &sources[which[k]]
+		switch l {
 		case laneInt:
 			out.ints[k] = v.ints[i&v.mask]
 		case laneFloat:
@@ -80,7 +81,8 @@ func (e *Eval) collectObjects(s *shape, sources []vec, which, at []int32) vec {
 	for _, f := range s.fields {
 		places := e.positions(len(at))
 		for k, i := range at {
-			if places[k] = i; i != absent && sources[which[k]].parts.rows != nil {
+			places[k] = i
+			if i != absent && sources[which[k]].parts.rows != nil {
 				places[k] = sources[which[k]].parts.rows[i]
 			}
 		}

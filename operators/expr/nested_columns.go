@@ -158,7 +158,8 @@ func equalColumns(not bool, l, r *shape) columnFunc {
 // equalCellColumns is equalColumns for two columns of strings, or of integers of one kind.
 func equalCellColumns(not bool) columnFunc {
 	return func(e *Eval, n *rowCall, args []vec, sel []int32) vec {
-		out, x, y := e.newVec(laneTri), &args[0], &args[1]
+		out := e.newVec(laneTri)
+		x, y := &args[0], &args[1]
 		for _, i := range e.rows(sel) {
 			var same bool
 			switch xNull, yNull := x.isNull(i), y.isNull(i); {
@@ -218,7 +219,8 @@ func (e *Eval) isInUndecoded(x, in *value) (found, ok bool) {
 	}
 	var elem value
 	whole := eachElement(in, func(text string) bool {
-		if e.steps++; elem.scan(text) != nil {
+		e.steps++
+		if elem.scan(text) != nil {
 			return false
 		}
 		found, ok = e.equalUndecoded(x, &elem)

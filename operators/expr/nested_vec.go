@@ -211,7 +211,8 @@ func (e *Eval) valueAt(to *value, v *vec, s *shape, i int32, decode bool) {
 		}
 		*to = e.compositeValue(kObject, s.names, members)
 	default:
-		if v.taggedAt(to, k, i); decode && to.isUndecoded() {
+		v.taggedAt(to, k, i)
+		if decode && to.isUndecoded() {
 			var err error
 			if *to, err = e.decodeJSON(to.s); err != nil {
 				e.abandoned, *to = true, nullValue

@@ -71,7 +71,8 @@ func rewriting(of func(*Eval) rewriter) converter {
 		for _, i := range rows {
 			s := v.str(i)
 			text, ok := rewrite(e.json[:0], s)
-			if e.json = text; !ok || len(text) > MaxValueBytes || e.tooMuch {
+			e.json = text
+			if !ok || len(text) > MaxValueBytes || e.tooMuch {
 				e.mark(i)
 				text = nil
 			}
@@ -86,7 +87,8 @@ func appendReversed(dst []byte, s string) ([]byte, bool) {
 	dst = append(dst, s...)
 	for end := len(dst); s != ""; {
 		size := 1
-		if dst[end-1] = s[0]; s[0] >= utf8.RuneSelf {
+		dst[end-1] = s[0]
+		if s[0] >= utf8.RuneSelf {
 			_, size = utf8.DecodeRuneInString(s)
 			copy(dst[end-size:], s[:size])
 		}

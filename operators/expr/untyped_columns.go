@@ -77,7 +77,8 @@ func (e *Eval) recast(v *vec, from, to kind, rows []int32) vec {
 		default:
 			v.taggedAt(&x, from, i)
 			widened, err := x.as(to)
-			if e.set(&out, i, widened); err != nil {
+			e.set(&out, i, widened)
+			if err != nil {
 				e.mark(i)
 			}
 		}
@@ -129,7 +130,8 @@ func (e *Eval) splitObjects(v *vec, sel []int32) vec {
 		}
 		var err error
 		object := &v.tagged[i&v.mask]
-		if members = members[:0]; object.k == kObject {
+		members = members[:0]
+		if object.k == kObject {
 			members, err = appendRawParts(members, object)
 		}
 		out.parts.from[i] = int32(len(keys.text))

@@ -237,7 +237,8 @@ func (k *excerpted) Emit(t *statestore.Table, slots []statestore.Slot, out *colu
 	var j int
 	failOne := func(_ int, cause error) { fail(j, cause) }
 	for j = range slots {
-		switch one := slots[j : j+1]; {
+		one := slots[j : j+1]
+		switch {
 		case isSum:
 			sums.emit(t, one, out, failOne)
 		case k.isWhole(t, slots[j]):

@@ -168,7 +168,8 @@ func (r *rankedPicker) pickFirst(g *Groups, group statestore.Slot) error {
 	if err != nil {
 		return err
 	}
-	if end := len(entry) - 4; entry != nil {
+	end := len(entry) - 4
+	if entry != nil {
 		entry = entry[end-int(binary.BigEndian.Uint32(entry[end:])) : end]
 	}
 	return r.pick(g.Table, group, entry)

@@ -82,7 +82,8 @@ func (r sortedRanges) find(rows []int32, low, high int64, limit int) []int32 {
 		case at.low > high:
 			r = r[:root]
 		default:
-			if rows = r[:root].find(rows, low, high, limit); at.high >= low {
+			rows = r[:root].find(rows, low, high, limit)
+			if at.high >= low {
 				rows = append(rows, at.row)
 			}
 			r = r[root+1:]

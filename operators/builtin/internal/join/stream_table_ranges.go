@@ -90,7 +90,8 @@ func (r *tableRanges) Keys(row int32, indexed []byte) (keys [][]byte, ok bool) {
 	if !r.loaded {
 		return nil, false
 	}
-	group, low, high := columnar.HashKey(indexed), r.stream.Low[row], r.stream.High[row]
+	group := columnar.HashKey(indexed)
+	low, high := r.stream.Low[row], r.stream.High[row]
 	base, recent := r.base.of(group), r.recent.of(group)
 	limit := searchLimit(len(base) + len(recent))
 	r.found = recent.find(base.find(r.found[:0], low, high, limit), low, high, limit)

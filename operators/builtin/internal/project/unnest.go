@@ -222,7 +222,8 @@ func (u *unnest) chooseCopied(b *columnar.Batch) {
 			u.nulls = append(u.nulls, columnar.NewConstant(column.Type, (*columnar.Buffer).AppendNull))
 		}
 		copied := u.kept[i] && c != nil && c.NullN() < c.Len() && (u.wanted == nil || slices.Contains(u.wanted, column.Name))
-		if u.copied = append(u.copied, copied); copied {
+		u.copied = append(u.copied, copied)
+		if copied {
 			u.filled = append(u.filled, c)
 		}
 	}
