@@ -160,7 +160,7 @@ func TestQueryOfRecordsOfUnknownVersions(t *testing.T) {
 	p.command("topic create table -p 1 -c cleanup.policy=compact")
 	p.send("table", `lima {"city":"lima","n":null}`, `oslo {"city":"oslo","n":"many"}`)
 	p.produce("lima 01", "oslo 02")
-	p.run()
+	p.run("--drop-state", "table")
 	p.want("p:table", "", "city,n;lima,1;oslo,1")
 	p.send("table", `pisa {"city":"pisa"}`)
 	p.want("p:table", "", "city,n;lima,1;oslo,1;pisa,", "older records lack n")
