@@ -63,6 +63,9 @@ func (x *index) remove(tag uint32, id uint32) {
 	want := uint64(tag)<<32 | uint64(id+1)
 	pos := tag & x.mask
 	for x.entries[pos] != want {
+		if x.entries[pos] == 0 { // without this check, the loop would never end
+			panic("statestore: a row is not in its table's index; its key was upserted with a wrong hash, or has been overwritten")
+		}
 		pos = (pos + 1) & x.mask
 	}
 	gap := pos

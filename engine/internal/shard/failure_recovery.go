@@ -25,6 +25,9 @@ func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
 // AfterFailure ends the epoch of a failed execution. It returns nil if the caller should try again:
 // with a new execution if the shard is still owned, or else with a take-over.
 func (s *Shard) AfterFailure(ctx context.Context, err error) error {
+	if f, ok := errors.AsType[*dataflow.NodeFailure](err); ok && f.Stack != nil { // first, since the state may be too broken to roll back
+		s.Logger.Warn("operator panicked", "node", f.Node.Name, "error", f.Cause, "stack", string(f.Stack))
+	}
 	s.Progress.Aborts.Add(1)
 	s.failures++
 	written, lease := s.txn.Written()-s.txn.Log.Unacknowledged(), s.lease
@@ -140,11 +143,7 @@ func (s *Shard) performAction(ctx context.Context, next action, err error, writt
 		if !s.isolation.SingleRows(f) {
 			return f
 		}
-		logger := s.Logger
-		if f.Stack != nil {
-			logger = logger.With("stack", string(f.Stack))
-		}
-		logger.Warn("operator failed; the epoch runs again row by row", "node", f.Node.Name, "error", f.Cause)
+		s.Logger.Warn("operator failed; the epoch runs again row by row", "node", f.Node.Name, "error", f.Cause)
 	case skipFailingRow:
 		if row := as[*dataflow.PoisonRow](err); !s.isolation.SkipRow(row) {
 			return row
