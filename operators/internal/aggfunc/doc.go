@@ -20,7 +20,7 @@
 //   - Exact sums of floats: floatsum.go, round.go.
 //   - Functions that select one value: extreme.go, first.go, previous.go.
 //   - Distinct counts: distinct.go, shareddistinct.go, approxdistinct.go.
-//   - Percentiles: percentile.go, histogram.go, exactpercentile.go, finalpercentile.go.
+//   - Percentiles: percentile.go, histogram.go, exactpercentile.go, finalpercentile.go, selection.go.
 //   - Lists of values: collect*.go, valuelist.go.
 //   - Lists of which an expression needs one value, as for the mode: excerpt*.go.
 //   - Functions over a table: multiset.go, table*.go.

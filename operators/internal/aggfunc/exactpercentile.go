@@ -109,8 +109,7 @@ func (c *listedPercentile) Emit(t *statestore.Table, slots []statestore.Slot, ou
 		for i := range list.len() {
 			c.sorted = append(c.sorted, list.at(i))
 		}
-		slices.Sort(c.sorted)
-		c.emit(uint64(len(c.sorted)), func(i uint64) uint64 { return c.sorted[i] }, out)
+		c.emitSelected(c.sorted, out)
 	}
 }
 

@@ -3,7 +3,6 @@ package aggfunc
 import (
 	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -89,15 +88,14 @@ func (k *finalPercentile) emitOne(g *Groups, s statestore.Slot, out *columnar.Bu
 		}, out)
 		return err
 	}
-	sorted := k.of.sorted[:0]
+	all := k.of.sorted[:0]
 	err = k.eachBlock(g, s, func(keys packed) {
 		for i := range keys.len() {
-			sorted = append(sorted, keys.at(i))
+			all = append(all, keys.at(i))
 		}
 	})
-	slices.Sort(sorted)
-	k.of.sorted = sorted
-	k.of.emit(uint64(len(sorted)), func(i uint64) uint64 { return sorted[i] }, out)
+	k.of.sorted = all
+	k.of.emitSelected(all, out)
 	return err
 }
 
