@@ -37,7 +37,7 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 		s.Refused = true
 		s.Reads = nil
 		s.Reason = "the last run ended when it had emitted only a part of the results that were due"
-		s.Remedy = "first run the previous version of the file, at the offsets where it stopped, until it has emitted the rest"
+		s.Remedy = "first run the previous version of the file, with the release that ran it and at the offsets where it stopped, until it has emitted the rest"
 		if p.setBack != nil {
 			s.Remedy = "first run without --drop-state, until it has emitted the rest"
 		}
