@@ -43,7 +43,7 @@ func (l *linter) rowCost(n *Node) (done bool) {
 }
 
 func isLiveInput(edges []Edge) bool {
-	return slices.ContainsFunc(sourcesOf(&Node{Kind: Operator, Inputs: [][]Edge{edges}}), func(s *Node) bool { return !s.Source.Bounded })
+	return slices.ContainsFunc(edges, func(e Edge) bool { return isLive(e.From) })
 }
 
 // costPos returns the place of an operator, or of the SQL that it stands for.

@@ -72,7 +72,7 @@ var warnings = map[string]string{
 	"chart-time":      "a chart's `last` or `window` applies to a guessed time",
 	"chart-zone":      "a chart's `window` follows the pipeline's zone, and cuts windows that follow UTC",
 	"class":           "the pipeline is not deterministic: the same input can give other output",
-	"cost-grows":      "the work for one row grows with the rows before it, as for a `collect` or `array_agg` without a window, an exact percentile in early results, or an `over` that computes whole partitions",
+	"cost-grows":      "the work for one row grows with the rows before it, as for a list such as `collect` or `string_agg` without a window, an exact percentile or `mode` in early results, an `over` that ranks or computes whole partitions, or a join without `on`",
 	"edited-record":   "an edit that keeps undeclared fields drops the fields of a nested object, or assigns to a misspelt name",
 	"literal-star":    "a `\"*\"` in a schema is not `json`, or its source is not JSON, so it keeps no undeclared fields",
 	"extension":       "a file's extension names a format that its sink cannot write",

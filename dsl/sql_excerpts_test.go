@@ -44,15 +44,27 @@ func TestSQLTotalsOfManyFunctions(t *testing.T) {
 
 func TestLintNamesCostsThatGrow(t *testing.T) {
 	const early = `q: {from: orders, aggregate: {window: {tumbling: 1h, lateness: 1m}, emit: on_change, compute: {v: '%s(total, 50)'}}}`
+	const earlySum = `q: {from: orders, aggregate: {window: {tumbling: 1h, lateness: 1m}, emit: on_change, compute: {v: '%s(collect_distinct(id))'}}}`
+	const trailing = `q: {from: orders, aggregate: {by: [city], window: {%s}, compute: {v: '%s'}}}`
+	const distinctSum = "sum(collect_distinct(id))"
 	for operator, want := range map[string]bool{
-		`q: {sql: "SELECT city, array_agg(id) FROM orders GROUP BY city"}`:                         true,
-		`q: {sql: {query: "SELECT city, array_agg(id) FROM orders GROUP BY city", expire: never}}`: false,
-		`q: {sql: "SELECT (array_agg(id ORDER BY at))[1], sum(DISTINCT id) FROM orders"}`:          false,
-		`q: {from: orders, aggregate: {by: [city], compute: {v: collect(id)}}}`:                    true,
-		`q: {from: orders, aggregate: {by: [city], expire: 1d, compute: {v: collect(id)}}}`:        false,
-		`q: {from: orders, aggregate: {window: {tumbling: 1h}, compute: {v: collect(id)}}}`:        false,
-		fmt.Sprintf(early, "exact_percentile"):                                                     true,
-		fmt.Sprintf(early, "percentile"):                                                           false,
+		fmt.Sprintf(earlySum, "sum"):                                                                                              true,
+		fmt.Sprintf(earlySum, ""):                                                                                                 false,
+		fmt.Sprintf(trailing, "last: 1d", distinctSum):                                                                            true,
+		fmt.Sprintf(trailing, "last_rows: 9", distinctSum):                                                                        false,
+		fmt.Sprintf(trailing, "last: unlimited", distinctSum):                                                                     false,
+		fmt.Sprintf(trailing, "last: unlimited", "exact_percentile(id, 50)"):                                                      true,
+		`q: {sql: "SELECT string_agg(DISTINCT city, ',') FROM orders"}`:                                                           true,
+		`q: {sql: "SELECT array_agg(n) FROM (SELECT id, count(*) AS n FROM orders GROUP BY id)"}`:                                 true,
+		`q: {sql: "SELECT city, array_agg(n) FROM (SELECT id, city, count(*) AS n FROM orders GROUP BY id, city) GROUP BY city"}`: false,
+		`q: {sql: "SELECT city, array_agg(id) FROM orders GROUP BY city"}`:                                                        true,
+		`q: {sql: {query: "SELECT city, array_agg(id) FROM orders GROUP BY city", expire: never}}`:                                false,
+		`q: {sql: "SELECT (array_agg(id ORDER BY at))[1], sum(DISTINCT id) FROM orders"}`:                                         false,
+		`q: {from: orders, aggregate: {by: [city], compute: {v: collect(id)}}}`:                                                   true,
+		`q: {from: orders, aggregate: {by: [city], expire: 1d, compute: {v: collect(id)}}}`:                                       false,
+		`q: {from: orders, aggregate: {window: {tumbling: 1h}, compute: {v: collect(id)}}}`:                                       false,
+		fmt.Sprintf(early, "exact_percentile"):                                                                                    true,
+		fmt.Sprintf(early, "percentile"):                                                                                          false,
 	} {
 		if got := dsl.Lint(mustParse(t, shop(operator))).Error(); strings.Contains(got, "[cost-grows]") != want {
 			t.Errorf("%s: the warning is wanted: %t, but lint gives %s", operator, want, got)

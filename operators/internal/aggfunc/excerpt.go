@@ -187,6 +187,18 @@ func (k *excerpted) countStaged(p *Input) error {
 	return err
 }
 
+// Settler is a Finalizer that can complete the results of a stream at any time.
+type Settler interface {
+	// Settle completes the results of the groups in p, after Add. No group may repeat.
+	Settle(p *Input) error
+}
+
+// Settle implements Settler.
+func (k *excerpted) Settle(p *Input) error {
+	k.Touched = slices.DeleteFunc(append(k.Touched[:0], p.Slots...), func(s statestore.Slot) bool { return k.isWhole(p.Table, s) })
+	return k.picker.settle(&p.Groups, k.Touched)
+}
+
 func (k *excerpted) Finalize(g *Groups) error {
 	if k.ofTable {
 		return k.finalizeTable(g)

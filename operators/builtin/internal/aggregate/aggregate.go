@@ -109,7 +109,8 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, err
 	}
 	if emit == onChange {
-		compute.warnOfPercentiles("unless windows stay small, use percentile, which estimates; or remove emit")
+		compute.warnOfPercentiles("early result", "window", "unless windows stay small, use percentile, which estimates; or remove emit")
+		compute.warnOfReducedLists("early result", "window", "unless windows stay small, remove emit, so that each window has one result")
 	}
 	output, err := resultSchema(c.Get("compute"), by.Columns, w, f, compute, emit == onChange)
 	if err != nil {

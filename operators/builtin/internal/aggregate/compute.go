@@ -49,6 +49,7 @@ type computation struct {
 	windowless bool            // the operator is totals
 	forOver    bool            // the operator is over
 	excerpts   excerptScope
+	reduced    []string // the columns of the lists of which some entry needs only an excerpt
 	// sharedSets is the number of tables of elements that belong to several calls. They come last; see shareSets.
 	sharedSets int
 	// reserved is the number of leading words of a group that belong to no call.

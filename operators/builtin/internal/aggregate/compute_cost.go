@@ -1,33 +1,50 @@
 package aggregate
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
-	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// warnOfLists warns about a whole list of a stream, in an aggregate that has neither a window nor expire.
-func (c *computation) warnOfLists(r *verb.Reader) {
-	if c.multisets || r.Get(table.ExpireField.Name).Set {
+// warnOfLists warns about a whole list that nothing bounds in an aggregate without a window: that of a stream whose
+// keys never expire, or that of a whole table.
+func (c *computation) warnOfLists(r *verb.Reader, keyed bool) {
+	if c.multisets && keyed || r.Get(table.ExpireField.Name).Set {
 		return
 	}
-	c.warnOfCost(func(k *call) bool { return k.function == aggfunc.Collect && k.excerpt == "" },
-		"this list has a value for each row of its group, so each change takes longer than the last, until the list is too long",
-		"use a window, or a function with one value, such as max_by; set expire to forget idle keys, or expire: never if groups stay small")
+	hint := "use a window, or a function with one value, such as max_by; set expire to forget idle keys, or expire: never if groups stay small"
+	if c.multisets {
+		hint = "unless the table stays small, group it by a key, or keep its first rows with top or LIMIT"
+	}
+	c.warnOfCost(c.isWholeList, "each change of a group handles this whole list, so it takes longer as the list grows, until the list is too long", hint)
 }
 
-// warnOfPercentiles warns about an exact percentile in windows that emit early, and keep their values in a list.
-func (c *computation) warnOfPercentiles(hint string) {
-	c.warnOfCost(func(k *call) bool { return k.plan.KeepsValues && !k.function.IsList() },
-		"each early result of this exact percentile sorts all values of its window again", hint)
+// warnOfPercentiles warns about an exact percentile that keeps a list, and has many results for one group. occasion
+// names what causes a result, and group what the list belongs to.
+func (c *computation) warnOfPercentiles(occasion, group, hint string) {
+	c.warnOfCost(func(i int) bool { return c.calls[i].plan.KeepsValues && !c.calls[i].function.IsList() },
+		fmt.Sprintf("for each %s, this exact percentile reads all values of the %s again", occasion, group), hint)
 }
 
-// warnOfCost warns about the first call whose cost grows.
-func (c *computation) warnOfCost(grows func(*call) bool, problem, hint string) {
-	for i := range c.calls {
-		if k := &c.calls[i]; grows(k) {
+// warnOfReducedLists is warnOfPercentiles for mode and the like, where they cannot keep an excerpt.
+func (c *computation) warnOfReducedLists(occasion, group, hint string) {
+	c.warnOfCost(func(i int) bool { return c.isWholeList(i) && slices.Contains(c.reduced, c.columns[i].Name) },
+		fmt.Sprintf("for each %s, this function reads all values of the %s again", occasion, group), hint)
+}
+
+// isWholeList reports whether the i-th call keeps all of a list.
+func (c *computation) isWholeList(i int) bool {
+	return c.calls[i].function.IsList() && c.calls[i].excerpt == ""
+}
+
+// warnOfCost warns about the first call whose cost grows. grows takes the call's index.
+func (c *computation) warnOfCost(grows func(int) bool, problem, hint string) {
+	for i, k := range c.calls {
+		if grows(i) {
 			w := spec.Errorf(k.pos, operator.CostGrows, "%s", problem)
 			w.Hint = hint
 			c.warnings = append(c.warnings, w)

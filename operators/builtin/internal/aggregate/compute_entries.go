@@ -67,7 +67,11 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		// Sorted, so that an expression can be rearranged without a change to the state's layout.
 		slices.SortStableFunc(e.calls, func(a, b *expr.Call) int { return strings.Compare(identities[a], identities[b]) })
 		c.entryCombinesCalls = slices.ContainsFunc(e.calls, func(call *expr.Call) bool { return identities[call] != identities[e.calls[0]] })
-		excerpt := c.excerptOf(e, slices.Contains(firstOnly, e.Key))
+		excerpt := excerptOf(e, slices.Contains(firstOnly, e.Key))
+		reduces := excerpt != ""
+		if !c.excerpts.allows(excerpt) {
+			excerpt = ""
+		}
 		for _, call := range e.calls {
 			id := identities[call]
 			if excerpt != "" {
@@ -89,6 +93,9 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 				failures[id] = c.countFailures(r, e, c.triedArguments)
 			}
 			e.results[call], call.NullIf = columns[id], slices.Clone(failures[id])
+			if reduces {
+				c.reduced = append(c.reduced, columns[id])
+			}
 		}
 	}
 }

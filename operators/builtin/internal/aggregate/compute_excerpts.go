@@ -25,11 +25,16 @@ type excerptScope uint8
 const (
 	noExcerpts      excerptScope = iota
 	mergingExcerpts              // its groups merge
-	allExcerpts                  // it runs as totals
+	allExcerpts                  // it runs as totals, or as running totals
 )
 
+// allows reports whether an excerpt is within the scope.
+func (s excerptScope) allows(e aggfunc.Excerpt) bool {
+	return s == allExcerpts || s == mergingExcerpts && e.Merges()
+}
+
 // maxExcerptElements leaves an aggregate within every limit on its tables of elements. Further lists stay whole.
-const maxExcerptElements = min(maxExpiringElements, paneSpace-elementSpace)
+const maxExcerptElements = min(maxExpiringElements, maxRunningElements)
 
 // These patterns match the shapes of entries; see shapeOf.
 var (
@@ -69,17 +74,13 @@ func shapeOf(e *entry) string {
 }
 
 // excerptOf returns the excerpt from which an entry can be computed, or nothing.
-func (c *computation) excerptOf(e *entry, firstOnly bool) aggfunc.Excerpt {
-	if c.excerpts == noExcerpts {
-		return ""
-	}
+func excerptOf(e *entry, firstOnly bool) aggfunc.Excerpt {
 	text := shapeOf(e)
 	if m := arrayShape.FindStringSubmatch(text); m != nil && firstOnly && strings.HasPrefix(text, "map(len(") {
 		return firstExcerpt(m[1])
 	}
 	mode, percentile := modeShape.FindStringSubmatch(text), percentileShape.FindStringSubmatch(text)
 	switch {
-	case c.excerpts != allExcerpts:
 	case mode != nil:
 		return aggfunc.ModeExcerpt.With(directions[mode[1]])
 	case percentile != nil && percentile[2] == percentile[3]:

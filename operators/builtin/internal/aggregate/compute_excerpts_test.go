@@ -140,13 +140,13 @@ func (r *editedRun) firstElements() (rows []string) {
 // TestExcerpts compares excerpts with the expressions over whole lists after each epoch. At a random time the state of the
 // whole lists is converted, and the results that were emitted before must then be retracted as they were.
 func TestExcerpts(t *testing.T) {
-	for _, kind := range []string{"totals", "table", "expire", "tumbling", "early", "hopping", "sessions", "early sessions"} {
+	for _, kind := range []string{"totals", "table", "expire", "tumbling", "early", "hopping", "sessions", "early sessions", "unlimited"} {
 		t.Run(kind, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 			whole, short := excerptPlan(t, kind, true), excerptPlan(t, kind, false)
 			for name := range excerptEntries {
 				excerpt, _, _ := strings.Cut(name, " of ")
-				wanted := strings.HasPrefix(name, "first") && kind != "early sessions" || editedKinds[kind]["window"] == nil
+				wanted := strings.HasPrefix(name, "first") && kind != "early sessions" || editedKinds[kind]["window"] == nil || kind == "unlimited"
 				if strings.Contains(short.StateLayout, "{"+excerpt+"}") != wanted || strings.Contains(whole.StateLayout, "keeping") {
 					t.Fatalf("the excerpt %s is wanted: %v, but the layouts are %s and %s", name, wanted, short.StateLayout, whole.StateLayout)
 				}

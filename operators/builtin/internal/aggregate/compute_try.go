@@ -78,3 +78,11 @@ func (t nullOnError) Finalize(g *aggfunc.Groups) error {
 	}
 	return nil
 }
+
+// Settle implements aggfunc.Settler.
+func (t nullOnError) Settle(p *aggfunc.Input) error {
+	if s, ok := t.Accumulator.(aggfunc.Settler); ok {
+		return s.Settle(p)
+	}
+	return nil
+}

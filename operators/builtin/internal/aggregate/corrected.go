@@ -45,7 +45,9 @@ func planCorrected(c *verb.Reader, by verb.Key, w window.Assigner) (*operators.P
 		return nil, err
 	}
 	if w.Gap > 0 {
-		compute.warnOfPercentiles("unless sessions stay short, use percentile, which estimates; or state out_of_order in the source's event_time, so that each session has one result")
+		const makeFinal = "state out_of_order in the source's event_time, so that each session has one result"
+		compute.warnOfPercentiles("change", "session", "unless sessions stay short, use percentile, which estimates; or "+makeFinal)
+		compute.warnOfReducedLists("change", "session", "unless sessions stay short, "+makeFinal)
 	} else {
 		compute.withoutWindow(false, false)
 	}

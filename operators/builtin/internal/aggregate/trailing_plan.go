@@ -29,18 +29,26 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	if emit := c.Get("emit"); emit.Text == onChange {
 		c.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit")
 	}
-	schema, compute := c.Schema, planCompute(c, by.Columns, window.Assigner{}, nil, noExcerpts)
+	excerpts := noExcerpts
+	if w.Unlimited {
+		excerpts = allExcerpts
+	}
+	schema, compute := c.Schema, planCompute(c, by.Columns, window.Assigner{}, nil, excerpts)
 	if compute == nil {
 		return nil, c.Err()
+	}
+	if w.Unlimited {
+		compute.reserved = 1 // the number of rows
+		compute.planExcerpts()
+		compute.assignState()
+		compute.warnOfPercentiles("row", "key", "unless keys have few rows, use percentile, which estimates; or give the window a length")
+	} else if !w.Rows {
+		compute.warnOfReducedLists("row", "window", "unless windows stay small, limit the window by a number of rows, or let it begin at the key's first row")
 	}
 	output := trailingSchema(c, compute)
 	expire := c.Micros(table.ExpireField.Name)
 	if err == nil {
 		checkTrailing(c, w, compute, expire)
-	}
-	if w.Unlimited {
-		compute.reserved = 1 // the number of rows
-		compute.assignState()
 	}
 	if err := c.Err(); err != nil {
 		return nil, err

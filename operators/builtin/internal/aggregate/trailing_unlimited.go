@@ -20,13 +20,14 @@ const maxRunningElements = paneSpace - runningSpace - elementSpace
 // A row's result is the result of its group just after the row was added. Accumulators work on many rows at once, so a
 // batch is cut into segments in which no key repeats.
 type running struct {
-	compute *computation
-	accs    []aggfunc.Accumulator
-	results []aggfunc.Accumulator // accs, wrapped to apply the masks of late calls
-	state   windowTables
-	part    aggfunc.Input
-	batch   columnar.Batch
-	ranks   columnar.Positions
+	compute  *computation
+	accs     []aggfunc.Accumulator
+	results  []aggfunc.Accumulator // accs, wrapped to apply the masks of late calls
+	settlers []aggfunc.Settler     // the accumulators of excerpts
+	state    windowTables
+	part     aggfunc.Input
+	batch    columnar.Batch
+	ranks    columnar.Positions
 
 	all     []int32
 	groups  []statestore.Slot // by row
@@ -36,7 +37,13 @@ type running struct {
 
 func newRunning(c *computation) *running {
 	accs := c.accumulators()
-	return &running{compute: c, accs: accs, results: c.masking(accs)}
+	r := &running{compute: c, accs: accs, results: c.masking(accs)}
+	for _, acc := range accs {
+		if s, ok := acc.(aggfunc.Settler); ok {
+			r.settlers = append(r.settlers, s)
+		}
+	}
+	return r
 }
 
 func (r *running) open(v *statestore.View) error {
@@ -105,7 +112,11 @@ func (r *running) add(values []arrow.Array, restarts []bool) error {
 		*rows++
 		r.ranks.Offset[row] = int64(*rows)
 	}
-	return r.compute.addTo(r.accs, p, values)
+	err := r.compute.addTo(r.accs, p, values)
+	for i := 0; i < len(r.settlers) && err == nil; i++ {
+		err = r.settlers[i].Settle(p)
+	}
+	return err
 }
 
 // empty resets an upserted group and removes its elements.
