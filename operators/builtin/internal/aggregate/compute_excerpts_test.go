@@ -163,7 +163,8 @@ func tryExcerpts(t *testing.T, rng *rand.Rand, kind string, whole, short *operat
 	want, got := newEditedRun(t, whole, 1<<30).open().withEntries(), newEditedRun(t, whole, 1<<30).open().withEntries()
 	for second := range epochs {
 		if second == cut || second == cut+2 { // the second edit reads a layout with excerpts
-			got, want = got.converted(short, int64(rng.IntN(2))<<30), want.converted(whole, 1<<30)
+			budget := int64(rng.IntN(2)) << 30 // the same for both, since it decides how early an expiry applies a waiting row
+			got, want = got.converted(short, budget), want.converted(whole, budget)
 		}
 		a, b := got.play(second, epochs[second:][:1]).firstElements(), want.play(second, epochs[second:][:1]).firstElements()
 		if !slices.Equal(a, b) {
