@@ -51,16 +51,21 @@ type KeyEncoder struct {
 // into, whose memory is reused. Rows outside Sel get an empty key, and an
 // undefined hash and partition.
 func (e *KeyEncoder) Encode(b *Batch, cols []int, statePartitions int32, into *Keys) {
-	if hashed := e.encode(b, cols, statePartitions, into); hashed {
-		return
+	if hashed := e.encode(b, cols, statePartitions, into); !hashed {
+		into.hash(e.rows(b), statePartitions)
 	}
-	into.Hash = resize(into.Hash, b.Rows)
-	into.Partition = resize(into.Partition, b.Rows)
-	off, data := into.Off, into.Data
-	for _, i := range e.rows(b) {
+}
+
+// hash sets Hash and Partition for some rows, whose keys are encoded.
+func (k *Keys) hash(rows []int32, statePartitions int32) {
+	off, data := k.Off, k.Data
+	k.Hash = resize(k.Hash, len(off)-1)
+	k.Partition = resize(k.Partition, len(off)-1)
+	hashes, partitions := k.Hash, k.Partition
+	for _, i := range rows {
 		h := xxh3.Hash(data[off[i]:off[i+1]])
-		into.Hash[i] = h
-		into.Partition[i] = PartitionOf(h, statePartitions)
+		hashes[i] = h
+		partitions[i] = PartitionOf(h, statePartitions)
 	}
 }
 

@@ -7,11 +7,13 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/zeebo/xxh3"
 )
 
 // Most keys are a single string or integer column without nulls. This fast path fuses
 // KeyEncoder's passes into one, at half the cost.
+
+// shortText is the number of bytes that one move copies, without a call.
+const shortText = keySlack
 
 // encodeOne encodes single-column keys and reports whether the fast path applied.
 func encodeOne(col arrow.Array, rows []int32, n int, statePartitions int32, into *Keys) bool {
@@ -26,7 +28,8 @@ func encodeOne(col arrow.Array, rows []int32, n int, statePartitions int32, into
 		if bytes.IndexByte(span(off, data), escape) >= 0 {
 			return false
 		}
-		into.oneText(off, data, rows, n, statePartitions)
+		into.oneText(off, data, rows, n)
+		into.hash(rows, statePartitions)
 	default:
 		return false
 	}
@@ -66,15 +69,14 @@ func hashWord(ordered uint64) uint64 {
 	return h ^ h>>32
 }
 
-func (k *Keys) oneText(off []int32, src []byte, rows []int32, n int, statePartitions int32) {
+// oneText leaves the hashes to a later pass. Here they would stall on the bytes that were just written.
+func (k *Keys) oneText(off []int32, src []byte, rows []int32, n int) {
 	size := 3 * len(rows)
 	for _, i := range rows {
 		size += int(off[i+1] - off[i])
 	}
 	k.reserve(size)
 	k.Off = resize(k.Off, n+1)
-	k.Hash = resize(k.Hash, n)
-	k.Partition = resize(k.Partition, n)
 	at, next := 0, int32(0)
 	for _, i := range rows {
 		for ; next <= i; next++ {
@@ -83,12 +85,13 @@ func (k *Keys) oneText(off []int32, src []byte, rows []int32, n int, statePartit
 		v := src[off[i]:off[i+1]]
 		key := k.Data[at : at+len(v)+3]
 		key[0] = keyValue
-		copy(key[1:], v)
+		if len(v) <= shortText && int(off[i])+shortText <= len(src) { // the next key or the padding takes the excess
+			*(*[shortText]byte)(k.Data[at+1 : at+1+shortText]) = [shortText]byte(src[off[i]:])
+		} else {
+			copy(key[1:], v)
+		}
 		key[len(v)+1], key[len(v)+2] = escape, endOfBytes
 		at += len(key)
-		h := xxh3.Hash(key)
-		k.Hash[i] = h
-		k.Partition[i] = PartitionOf(h, statePartitions)
 	}
 	k.endOffsets(next, at)
 }
