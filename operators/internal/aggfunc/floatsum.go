@@ -115,15 +115,11 @@ func addFast(cell []uint64, v float64) bool {
 	low := mantissa << (shift & 63)
 	high := mantissa >> 1 >> (63 - shift&63)
 	sign := uint64(int64(u) >> 63) // all ones if negative
-	var a, b, d uint64
-	switch shift >> 6 {
-	case 0:
-		a, b = low, high
-	case 1:
-		b, d = low, high
-	default:
-		d = low
-	}
+	// The first value lies on the border of two words, so a branch on the word would often be mispredicted.
+	second, third := -uint64(shift>>6&1), -uint64(shift>>7)
+	first := ^(second | third)
+	a, b := low&first, high&first|low&second
+	d := high&second | low&third
 	var carry uint64
 	cell[1], carry = bits.Add64(cell[1], a^sign, sign&1)
 	cell[2], carry = bits.Add64(cell[2], b^sign, carry)
