@@ -112,6 +112,14 @@ func (e *Eval) absentPositions() []int32 {
 // either returns the column that is a in aRows and b in bRows, which take precedence. It releases a and b.
 func (e *Eval) either(n node, a vec, aRows []int32, b vec, bRows []int32) vec {
 	if k := n.info().t.kind; !k.nested() {
+		switch {
+		case len(aRows) == 0:
+			e.release(&a)
+			return b
+		case len(bRows) == 0:
+			e.release(&b)
+			return a
+		}
 		out := e.newVec(k.lane())
 		e.scatter(&out, &a, aRows)
 		e.scatter(&out, &b, bRows)
