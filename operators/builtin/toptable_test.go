@@ -16,7 +16,7 @@ import (
 // sorting all rows that there are.
 func TestTopOfTables(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range 10 {
+	for i := range 16 {
 		c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, saleSchema), NoEventTime: true, Want: []string{}}
 		if i%2 == 0 {
 			c.Table = &operators.Table{Key: []string{"id"}}
@@ -41,6 +41,9 @@ func TestTopOfTables(t *testing.T) {
 			groups[row[0]] = append(groups[row[0]], row)
 		}
 		limit, turn := 1+rng.IntN(6), 1+rng.IntN(9)
+		if i >= 10 { // a stream's single row has its own code
+			limit = 1
+		}
 		for _, rows := range groups {
 			slices.SortFunc(rows, func(a, b []any) int {
 				return cmp.Or(b[2].(int)%turn-a[2].(int)%turn, a[1].(int)-b[1].(int), a[2].(int)-b[2].(int))

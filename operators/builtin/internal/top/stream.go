@@ -27,8 +27,9 @@ type streamRanker struct {
 
 	rows         []int32
 	slots        []statestore.Slot
-	inBatch      []uint64 // like byGroup, with indexes into rows
-	best         [][]byte // sort keys
+	inBatch      []uint64    // like byGroup, with indexes into rows
+	best         [][]byte    // sort keys
+	leaders      [1021]int32 // by slot, modulo a prime: the index in rows of a group's best row so far; it can be outdated
 	group        []candidate
 	keys, ranked []byte
 }
@@ -92,6 +93,9 @@ func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys)
 	if err := groups.Upsert((*statestore.Keys)(b.Keys), r.rows, r.slots); err != nil {
 		return err
 	}
+	if r.limit == 1 {
+		return r.replaceFirst(groups, b, order)
+	}
 	r.dropOutranked(order)
 	r.values.Of(b.Select(r.rows), r.columns)
 	for j, i := range r.rows {
@@ -101,6 +105,32 @@ func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys)
 		return nil
 	}
 	return r.rankPending()
+}
+
+// replaceFirst merges r.rows into groups of one row. These are cheap to rewrite, so no candidate waits or is sorted.
+func (r *streamRanker) replaceFirst(groups *statestore.Table, b *columnar.Batch, order *columnar.Keys) error {
+	for j, s := range r.slots[:len(r.rows)] {
+		leader := &r.leaders[s%uint32(len(r.leaders))]
+		if k := int(*leader); k < j && r.slots[k] == s {
+			if c := bytes.Compare(order.Key(r.rows[j]), order.Key(r.rows[k])); c > 0 {
+				r.slots[j] = 0
+				continue
+			} else if c < 0 {
+				r.slots[k] = 0
+			}
+		}
+		*leader = int32(j)
+	}
+	r.dropUnslotted()
+	r.values.Of(b.Select(r.rows), r.columns)
+	for j, i := range r.rows {
+		key := order.Key(i)
+		r.data = append(append(r.data[:0], key...), r.values.Key(i)...)
+		if err := r.merge(groups, r.slots[j], []candidate{{0, len(key), len(r.data)}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // dropOutranked removes from r.rows and r.slots the rows that enough others of their batch and group precede.
@@ -130,6 +160,11 @@ func (r *streamRanker) dropOutranked(order *columnar.Keys) {
 		}
 		r.best = best
 	}
+	r.dropUnslotted()
+}
+
+// dropUnslotted removes from r.rows and r.slots the rows whose slot is 0.
+func (r *streamRanker) dropUnslotted() {
 	kept := 0
 	for j, i := range r.rows {
 		if r.slots[j] != 0 {
