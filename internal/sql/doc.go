@@ -22,7 +22,7 @@
 // A file of a node has that node's push, require and emit.
 //
 //   - The entry point, and what callers supply: lower.go, host.go, prompt.go.
-//   - Binding queries, clauses and names: binder.go, query.go, select.go, from.go, grouping.go, names.go.
+//   - Binding queries, clauses and names: binder.go, query.go, select.go, from.go, grouping.go, subtotal.go, names.go.
 //   - Bound expressions and conditions: expression.go, terms.go.
 //   - Subqueries: subquery.go, attachment.go.
 //   - The interface of nodes, and the simple nodes: node.go, scan.go, values.go, filter.go, compute.go, union.go,

@@ -182,19 +182,25 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 	}
 
 	source := b.share(input)
+	groups := each(g.sets, func(set columns) *group { return groupBy(b.read(source), keys.only(set)) })
+	plans := each(groups, func(g *group) node { return g })
+	results := each(calls, definition.column)
+	if b.hasSubtotals(calls) {
+		plans, results = b.planSubtotals(groups), each(calls, subtotalValue)
+	}
 	var branches []branch
-	for _, set := range g.sets {
+	for i, set := range g.sets {
 		values := each(keys, func(key definition) *expr {
 			if set[key.id] {
 				return key.column()
 			}
 			return null(key.value.Span)
 		})
-		values = append(values, each(calls, definition.column)...)
+		values = append(values, results...)
 		for _, flags := range g.flags.list.values() {
 			values = append(values, number(flags.Span, missingKeys(flags.Args, set)))
 		}
-		branches = append(branches, branch{groupBy(b.read(source), keys.only(set)), values})
+		branches = append(branches, branch{plans[i], values})
 	}
 	ids := each(slices.Concat(keys, calls, g.flags.list), func(d definition) int { return d.id })
 	return b.union(g.at, branches, ids)

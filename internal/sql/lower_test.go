@@ -76,8 +76,13 @@ func TestAnswers(t *testing.T) {
 }
 
 // answer returns the rows of a query, the failed ones too, or its error.
-func answer(t *testing.T, sources, query string) (lines []string) {
+func answer(t *testing.T, sources, query string) []string {
 	g, err := plan(sources, query)
+	return answerOf(t, g, err)
+}
+
+// answerOf is answer for the results of planning a query.
+func answerOf(t *testing.T, g *dsl.Graph, err error) (lines []string) {
 	if err == nil {
 		_, err = engine.Once(t.Context(), engine.OnceOptions{Graph: g, TempDir: t.TempDir(), Rows: func(sink *dsl.Node, b *columnar.Batch) error {
 			for row := range b.Rows {
