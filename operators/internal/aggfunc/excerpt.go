@@ -120,9 +120,25 @@ func (k *excerpted) words(t *statestore.Table, s statestore.Slot) []uint64 {
 
 // isWhole reports whether a group still has the whole list.
 func (k *excerpted) isWhole(t *statestore.Table, s statestore.Slot) bool {
-	w := k.words(t, s)
-	return w[excerptAdopted] == 0 && w[0] != 0
+	return HasWholeList(k.words(t, s))
 }
+
+// HasWholeList reports whether the words of an excerpt that does not merge are still those of the whole list. That list
+// is the first word and the first blob.
+func HasWholeList(words []uint64) bool { return words[excerptAdopted] == 0 && words[0] != 0 }
+
+// IsExcerptValue reports whether an element of an excerpt, without its group's key, is a value with its number of rows.
+// All excerpts of a list that do not merge have the same such elements.
+func IsExcerptValue(element []byte) bool { return element[0] != rankedTag }
+
+// Repicker is the accumulator of an excerpt that can start from the values of another excerpt.
+type Repicker interface {
+	// Repick updates the results for the elements that were added since the last commit. Their groups must be upserted.
+	Repick(g *Groups) error
+}
+
+// Repick implements Repicker. The copied values of a stream also come with their counts, like the changes of a table.
+func (k *excerpted) Repick(g *Groups) error { return k.finalizeTable(g) }
 
 // picked returns the value in a group's list, which is empty if there is none.
 func (k *excerpted) picked(t *statestore.Table, s statestore.Slot) []byte {

@@ -119,10 +119,10 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 	return e
 }
 
-// sourceOf returns the index of the stored call that has the state of k, or -1. A whole list has that of any excerpt.
+// sourceOf returns the index of the stored call that has the state of k, or -1. It prefers the same excerpt.
 func (s *storedComputation) sourceOf(k *call) int {
-	for _, excerpt := range []aggfunc.Excerpt{k.excerpt, ""} {
-		same := func(o call) bool { return o.id == k.id && o.excerpt == excerpt }
+	for _, exact := range []bool{true, false} {
+		same := func(o call) bool { return o.serves(k) && (!exact || o.excerpt == k.excerpt) }
 		if at := slices.IndexFunc(s.calls, func(o call) bool { return same(o) && o.late == k.late }); at >= 0 {
 			return at
 		}
@@ -131,6 +131,17 @@ func (s *storedComputation) sourceOf(k *call) int {
 		}
 	}
 	return -1
+}
+
+// serves reports whether the state of k can be made from that of o. A whole list serves any excerpt.
+func (o *call) serves(k *call) bool {
+	return o.id == k.id && (o.excerpt == k.excerpt || o.excerpt == "" || k.repicks(o))
+}
+
+// repicks reports whether k and from are different excerpts that both keep all values, though not their order.
+func (k *call) repicks(from *call) bool {
+	keepsValues := func(e aggfunc.Excerpt) bool { return e != "" && !e.Merges() }
+	return k.excerpt != from.excerpt && keepsValues(k.excerpt) && keepsValues(from.excerpt)
 }
 
 // Added implements operator.CallEdit.
@@ -146,7 +157,7 @@ func (e *edit) Added() (added []operator.Call) {
 // Removed implements operator.CallEdit.
 func (e *edit) Removed() (removed []string) {
 	for _, k := range e.was.calls {
-		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.id == k.id && kept.excerpt == k.excerpt }) {
+		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.serves(&k) }) {
 			removed = append(removed, k.definition)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
@@ -187,10 +188,17 @@ func (v *converter) fillAddedCalls(to, replayed group, has coverage) error {
 }
 
 // copyCall copies the words and blobs of the call of in the group from, to the call k in the group to. k has more of
-// them if it is an excerpt of the other.
+// them if it is an excerpt of the other. Of a different excerpt, k gets only a list that is still whole; see repick.
 func copyCall(to group, k *call, from group, of *call) error {
-	copy(to.words()[k.location.Word:][:of.plan.Words], from.words()[of.location.Word:])
-	for i := range of.plan.Blobs {
+	words, blobs := of.plan.Words, of.plan.Blobs
+	if k.repicks(of) {
+		if !aggfunc.HasWholeList(from.words()[of.location.Word:]) {
+			return nil
+		}
+		words, blobs = 1, 1
+	}
+	copy(to.words()[k.location.Word:][:words], from.words()[of.location.Word:])
+	for i := range blobs {
 		if err := to.table.SetBlob(to.slot, k.location.Blob+i, from.table.Blob(from.slot, of.location.Blob+i)); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -20,6 +21,8 @@ type setMove struct {
 	// bits pairs each call's bit in a shared source with its bit in the destination, which is 0 for the call's own set.
 	// It is nil if the source is not shared.
 	bits [][2]uint64
+	// repicker is set if the source is a different excerpt of the same list.
+	repicker aggfunc.Repicker
 }
 
 // word returns the word of an element in the destination, and whether the element belongs there.
@@ -49,6 +52,9 @@ func (v *converter) setMoves() (moves []setMove) {
 			continue
 		}
 		own := setMove{replayed: replayed, from: from.location.Element, to: k.location.Element}
+		if k.repicks(from) {
+			own.repicker = k.plan.New(k.location).(aggfunc.Repicker)
+		}
 		moves = append(moves, own)
 		if from.bit == 0 {
 			continue
@@ -87,7 +93,7 @@ func (v *converter) elements(first uint8, groups spaceTables, covered coverageFu
 		if err != nil {
 			return err
 		}
-		if err := v.moveSet(&m, from, to, layout.Words > 0, owners); err != nil {
+		if err := v.moveSet(&m, from, to, groups.to, layout.Words > 0, owners); err != nil {
 			return err
 		}
 	}
@@ -95,7 +101,7 @@ func (v *converter) elements(first uint8, groups spaceTables, covered coverageFu
 }
 
 // moveSet copies the elements that m describes. owners is nil unless the elements come from the replay.
-func (v *converter) moveSet(m *setMove, from, to *statestore.Tables, hasWord bool, owners *elementOwners) error {
+func (v *converter) moveSet(m *setMove, from, to, groups *statestore.Tables, hasWord bool, owners *elementOwners) error {
 	var words []uint64
 	var key []byte
 	return v.eachPage(from, func(ns int64, page *statestore.Table, slots []statestore.Slot) (err error) {
@@ -107,6 +113,9 @@ func (v *converter) moveSet(m *setMove, from, to *statestore.Tables, hasWord boo
 				word, wanted = m.word(page.Words()[s])
 			}
 			key = page.Key(key[:0], s)
+			if m.repicker != nil {
+				wanted = aggfunc.IsExcerptValue(key[columnar.KeyLen(key, v.now.key):])
+			}
 			if wanted && owners != nil {
 				if wanted, err = owners.adopt(ns, page.Partition(s), key); err != nil {
 					return err
@@ -124,8 +133,27 @@ func (v *converter) moveSet(m *setMove, from, to *statestore.Tables, hasWord boo
 				t.Words()[added[i]] = words[i]
 			}
 		}
-		return err
+		if err != nil || m.repicker == nil {
+			return err
+		}
+		return v.repick(m, groups.At(ns), t, added)
 	})
+}
+
+// repick updates the results of an excerpt for a page of copied values, so that a group can have any size.
+func (v *converter) repick(m *setMove, groups, elements *statestore.Table, added []statestore.Slot) error {
+	var key []byte
+	v.found.Reset()
+	for _, s := range added {
+		key = elements.Key(key[:0], s)
+		v.found.Add(elements.Partition(s), key[:columnar.KeyLen(key, v.now.key)], nil)
+	}
+	if _, err := v.found.Upsert(groups); err != nil {
+		return err
+	}
+	g := aggfunc.Groups{Table: groups, Elements: make([]*statestore.Table, m.to+1)}
+	g.Elements[m.to] = elements
+	return m.repicker.Repick(&g)
 }
 
 // elementOwners finds the stored groups of the replay's elements.
