@@ -147,6 +147,21 @@ func TestCreateAllowsForTheUsualStep(t *testing.T) {
 }
 
 // Three warnings for defaults buried the two that mattered, which said the same.
+func TestLintNamesQueriesWithTheSameWarning(t *testing.T) {
+	t.Parallel()
+	path := file(t, "p.yaml", `pipeline: p
+sources:
+  views: {topic: views, schema: {n: int64}}
+  timed: {topic: timed, schema: {n: int64, at: timestamp(ms)}, event_time: at}
+operators:
+  a: {sql: "SELECT n, array_agg(n) AS l FROM views GROUP BY n"}
+  b: {sql: "SELECT n, array_agg(n) AS l FROM views GROUP BY n"}
+  c: {sql: "SELECT n, array_agg(n) AS l FROM timed GROUP BY n"}
+sinks: {x: {from: a, topic: x}, y: {from: b, topic: y}, z: {from: c, topic: z}}
+`)
+	millrace(t, "", "lint", path).want(t, exitOK, "\n  likewise b (line 7)\n", "set expire to forget idle keys")
+}
+
 func TestLintGivesEachKindOfWarningOnce(t *testing.T) {
 	t.Parallel()
 	path := file(t, "p.yaml", `pipeline: p

@@ -29,7 +29,7 @@ func (l *linter) rowCost(n *Node) (done bool) {
 	case n.Verb == "over":
 		if keyed && few < 0 && (n.Config.Get("order").Set || !readsGroups(n)) {
 			l.warn(costPos(n), operator.CostGrows, "each change computes its whole partition again, so it takes longer as the partition grows").Hint =
-				"unless partitions stay small, keep only the first ranks with top or QUALIFY, use a frame with a number of rows, or order a stream by its event time in a trailing window"
+				"unless partitions stay small, " + partitionRemedy(n)
 		}
 	case keyed || !n.Config.Get("where").Set || n.Config.Get("within").Set:
 	case few < 0 && n.part == nil:
@@ -40,6 +40,15 @@ func (l *linter) rowCost(n *Node) (done bool) {
 			"unless those are few, write both sides to sinks, and compare them in a query where you read the results"
 	}
 	return false
+}
+
+// partitionRemedy says how to avoid an over that computes whole partitions.
+func partitionRemedy(n *Node) string {
+	if !n.Config.Get("order").Set {
+		return "compute each partition's totals with aggregate or GROUP BY, and join them to the rows in a query where you read the results"
+	}
+	return "keep only the first ranks of rank or row_number with top or QUALIFY; " +
+		"give a function such as sum a frame with a number of rows, or over a stream, a trailing window by event time"
 }
 
 func isLiveInput(edges []Edge) bool {

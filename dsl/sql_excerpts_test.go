@@ -42,6 +42,25 @@ func TestSQLTotalsOfManyFunctions(t *testing.T) {
 	}
 }
 
+func TestLintNamesRemediesThatApply(t *testing.T) {
+	for query, want := range map[string]string{
+		"SELECT city, array_agg(id) FROM orders GROUP BY city":                             "set expire to forget",
+		"SELECT id, id / sum(id) OVER (PARTITION BY city) AS share FROM customers":         "GROUP BY, and join",
+		"SELECT id, rank() OVER (PARTITION BY city ORDER BY name) AS place FROM customers": "rank or row_number with top",
+	} {
+		if got := dsl.Lint(mustParse(t, shop(fmt.Sprintf("q: {sql: %q}", query)))).Error(); !strings.Contains(got, want) {
+			t.Errorf("%s: lint gives %s, want %q", query, got, want)
+		}
+	}
+	const untimed = `pipeline: p
+sources: {ev: {topic: ev, schema: {g: string, s: string}}}
+operators: {q: {sql: "SELECT g, array_agg(s) FROM ev GROUP BY g"}}
+sinks: {o: {from: q, topic: o}}`
+	if got := dsl.Lint(mustParse(t, untimed)).Error(); !strings.Contains(got, "expire: never") || strings.Contains(got, "set expire to") {
+		t.Errorf("without event time, lint gives %s", got)
+	}
+}
+
 func TestLintNamesCostsThatGrow(t *testing.T) {
 	const early = `q: {from: orders, aggregate: {window: {tumbling: 1h, lateness: 1m}, emit: on_change, compute: {v: '%s(total, 50)'}}}`
 	const earlySum = `q: {from: orders, aggregate: {window: {tumbling: 1h, lateness: 1m}, emit: on_change, compute: {v: '%s(collect_distinct(id))'}}}`

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,7 +29,7 @@ func ByKind(g *dsl.Graph, warnings spec.Errors) (kinds []Kind) {
 			switch name := nodeAt(g, w.Pos); {
 			case w.Rule != k.First.Rule:
 				return false
-			case name != "" && without(w.Msg, name) == without(k.First.Msg, nodeAt(g, k.First.Pos)):
+			case name != "" && areAlike(w, k.First, name, nodeAt(g, k.First.Pos)):
 				alike = append(alike, fmt.Sprintf("%s (line %d)", name, w.Pos.Line))
 			default:
 				k.More = append(k.More, w.Pos.String()+": "+Finding{Message: w.Msg, Hint: w.Hint}.text())
@@ -37,11 +38,20 @@ func ByKind(g *dsl.Graph, warnings spec.Errors) (kinds []Kind) {
 		})
 		k.distinct = 1 + len(k.More)
 		if alike != nil {
-			k.More = slices.Insert(k.More, 0, "likewise "+strings.Join(alike, ", "))
+			k.More = slices.Insert(k.More, 0, "likewise "+strings.Join(slices.Compact(alike), ", "))
 		}
 		kinds = append(kinds, k)
 	}
 	return kinds
+}
+
+// areAlike reports whether two warnings say the same about the nodes with these names. One message can have several
+// remedies, of which each node needs its own.
+func areAlike(a, b *spec.Error, nameA, nameB string) bool {
+	if a.Msg == b.Msg {
+		return a.Hint == b.Hint || without(a.Hint, nameA) == without(b.Hint, nameB)
+	}
+	return without(a.Msg, nameA) == without(b.Msg, nameB)
 }
 
 // Count returns the number of warnings. The same warning about several nodes counts once.
@@ -52,13 +62,13 @@ func Count(kinds []Kind) (n int) {
 	return n
 }
 
-// nodeAt returns the name of the last node that begins at or before a position, or "".
+// nodeAt returns the name of the last node that begins at or before a position, or "". A query's part has the query's name.
 func nodeAt(g *dsl.Graph, p spec.Pos) (name string) {
 	before := func(a, b spec.Pos) bool { return a.Line < b.Line || a.Line == b.Line && a.Col < b.Col }
 	var at spec.Pos
 	for _, n := range g.Nodes {
 		if before(at, n.Pos) && !before(p, n.Pos) && !strings.Contains(n.Name, ".") { // a dot marks a part of a node
-			name, at = n.Name, n.Pos
+			name, at = cmp.Or(n.PartOf, n.Name), n.Pos
 		}
 	}
 	return name

@@ -11,14 +11,17 @@ import (
 )
 
 // warnOfLists warns about a whole list that nothing bounds in an aggregate without a window: that of a stream whose
-// keys never expire, or that of a whole table.
-func (c *computation) warnOfLists(r *verb.Reader, keyed bool) {
+// keys never expire, or that of a whole table. timed is set if the input has event time.
+func (c *computation) warnOfLists(r *verb.Reader, keyed, timed bool) {
 	if c.multisets && keyed || r.Get(table.ExpireField.Name).Set {
 		return
 	}
 	hint := "use a window, or a function with one value, such as max_by; set expire to forget idle keys, or expire: never if groups stay small"
-	if c.multisets {
+	switch {
+	case c.multisets:
 		hint = "unless the table stays small, group it by a key, or keep its first rows with top or LIMIT"
+	case !timed:
+		hint = "use a function with one value, such as max_by, or set expire: never if groups stay small"
 	}
 	c.warnOfCost(c.isWholeList, "each change of a group handles this whole list, so it takes longer as the list grows, until the list is too long", hint)
 }

@@ -32,7 +32,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 	key, taken := by.Names, slices.Clone(by.Names)
 	ofTable := in.Tables[0] != nil
 	compute.withoutWindow(ofTable, final)
-	compute.warnOfLists(c, len(key) > 0)
+	compute.warnOfLists(c, len(key) > 0, in.EventTime[0])
 	for _, e := range list.Map {
 		if slices.Contains(taken, e.Key) {
 			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)
