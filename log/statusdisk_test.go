@@ -26,6 +26,7 @@ func TestAFillingDiskIsNamed(t *testing.T) {
 		n := openNode(t, smallDisk{vfstest.NewMem()})
 		s := n.Session(SessionOptions{})
 		small, large := create(t, s, "small", 1), create(t, s, "large", 1)
+		time.Sleep(growthInterval / 2) // a write at the instant of a sample could fall on either side of it
 		for i := range 12 {
 			if filling := n.filling.Load(); i < 6 && filling != nil {
 				t.Errorf("before a minute has passed: %s", filling)
