@@ -129,10 +129,10 @@ func (e deployment) negotiate(a *aging, next blueprint) bool {
 func (e deployment) follow(a *aging, next blueprint, refused []engine.OperatorState) (added bool) {
 	had := a.policy
 	for _, s := range refused {
-		p := next.part(s.Operator)
+		was, p := a.file.part(s.Operator), next.part(s.Operator)
 		rebuild, drop := rebuildFlag.FindStringSubmatch(s.Remedy), dropFlag.FindStringSubmatch(s.Remedy)
-		removed := p == nil && a.file.part(s.Operator) != nil
-		prefersDrop := e.answer == answerDrop && p != nil && slices.Equal(p.from, []string{streamPort}) && a.file.part(p.name).shape() != p.shape()
+		removed := p == nil && was != nil
+		prefersDrop := e.answer == answerDrop && p != nil && was != nil && slices.Equal(p.from, []string{streamPort}) && was.shape() != p.shape()
 		switch {
 		case drop != nil && (removed || prefersDrop) && !slices.Contains(had.Drop, drop[1]):
 			a.policy.Drop, added = append(a.policy.Drop, drop[1]), true
