@@ -171,6 +171,10 @@ func (r rewindFile) play(w *chainWorld) {
 		_ = w.attemptRewind(r.file, to, r.killedAt)
 	}
 	err := w.attemptRewind(r.file, to, 0)
+	if err != nil && w.stages[r.file].workers > 1 && strings.Contains(err.Error(), "no rewind point before that time") {
+		w.tell(time.Now(), "its workers have no rewind point, so it is rewound to its beginning, as the refusal advises")
+		err = w.attemptRewind(r.file, time.Time{}, 0)
+	}
 	if err != nil && !slices.ContainsFunc(notReady, func(reason string) bool { return strings.Contains(err.Error(), reason) }) {
 		violated("a rewind fails", "%v", err)
 	}
