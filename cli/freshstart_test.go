@@ -20,13 +20,43 @@ sinks: {rows: {from: in, topic: rows}, table: {from: counts, topic: %[1]s-counts
 `, pipeline, in)), "-b", addr, "--admin-listen", "none")
 	}
 	run("p").want(t, 0, "1 row in")
-	run("other").want(t, 0, "1 row in")
 	millrace(t, "", "pipeline", "delete", "p", "-b", addr, "--yes").want(t, 0)
 	run("p").want(t, 1, "topic rows has the results of an earlier run", "millrace topic delete rows")
 	millrace(t, "", "topic", "delete", "rows", "-b", addr).want(t, 0)
 	run("p").want(t, 1, "nothing would delete its outdated rows", "millrace topic delete p-counts")
 	millrace(t, "", "topic", "delete", "p-counts", "-b", addr).want(t, 0)
 	run("p").want(t, 0, "1 row in")
+}
+
+// A renamed pipeline wrote all rows to its topic again.
+func TestAFreshStartRefusesTheRowsOfAFormerName(t *testing.T) {
+	t.Parallel()
+	for _, timed := range []string{"", ", event_time: at"} {
+		addr, _ := server(t, t.TempDir())
+		const row = `{"at":"2026-01-01T00:00:00Z"}` + "\n"
+		first, second := file(t, "first.jsonl", row), file(t, "second.jsonl", row)
+		text := func(pipeline, in string) string {
+			return fmt.Sprintf("{pipeline: %s, sources: {in: {file: %q, schema: {at: timestamp}%s}}, sinks: {rows: {from: in, topic: rows}}}", pipeline, in, timed)
+		}
+		run := func(path string, flags ...string) outcome {
+			return millrace(t, "", append([]string{"run", path, "-b", addr, "--admin-listen", "none"}, flags...)...)
+		}
+		p, renamed := file(t, "p.yaml", text("p", first)), file(t, "p.yaml", text("renamed", first))
+		run(p).want(t, 0, "1 row in")
+		run(renamed).want(t, 1, "topic rows has the results of pipeline p", "--drop-state rows")
+		run(file(t, "p.yaml", text("other_input", second))).want(t, 0, "1 row in")
+
+		if err := os.WriteFile(filepath.Join(filepath.Dir(p), "beside.yaml"), []byte(text("beside", first)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		run(filepath.Dir(p)).want(t, 0, "1 row in")
+
+		for _, name := range []string{"p", "beside"} {
+			millrace(t, "", "pipeline", "delete", name, "-b", addr, "--yes").want(t, 0)
+		}
+		run(renamed).want(t, 1, "topic rows has the results of pipeline beside")
+		run(renamed, "--drop-state", "rows").want(t, 0, "1 row in")
+	}
 }
 
 // A renamed pipeline left the keys that its table no longer had in the table's topic.

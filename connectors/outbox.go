@@ -59,12 +59,21 @@ type OutboxPlan struct {
 	// and every take-over call it. So does each writer: at its start, after an outage and every minute. It returns
 	// ErrTransient in an outage.
 	Verify func(ctx context.Context, env Env, d Delivered) (Finding, error)
-	// EarlierResults, if set, is called when a pipeline starts from scratch. It describes the target if that has rows of an
-	// earlier run, which would count twice or stay outdated, and says how to remove them. Otherwise it returns "" for both.
-	// After ErrTransient, the pipeline runs, and asks again before the first delivery. Any other error refuses the run.
-	EarlierResults func(ctx context.Context, env Env) (target, remedy string, err error)
+	// EarlierResults, if set, is called when a pipeline starts from scratch. It returns nil unless the target has rows
+	// that could count twice or stay outdated. After ErrTransient, the pipeline runs, and asks again before the first
+	// delivery. Any other error refuses the run.
+	EarlierResults func(ctx context.Context, env Env) (*EarlierResults, error)
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)
+}
+
+// EarlierResults describes rows that a sink's target has before the pipeline's first epoch.
+type EarlierResults struct {
+	Target string // such as "table orders"
+	Remedy string // how to remove the rows
+	// Writers names the pipelines that have written the rows, if several may share the target. The engine then decides
+	// whose rows the pipeline would repeat. Without Writers, all rows count.
+	Writers []string
 }
 
 // Extender computes OutboxPlan.Extra. One goroutine at a time calls it.

@@ -56,6 +56,9 @@ type Options struct {
 	Principal string
 	// State permits a changed pipeline to drop or rebuild state; nil permits neither.
 	State *StatePolicy
+	// Beside names the pipelines that the user runs together with this one. None of them is this one under a former
+	// name, so their rows in a shared target do not stop its first start.
+	Beside []string
 	// StateBudget, if not nil, replaces the budget that the pipeline's options.state_memory sets. A process with
 	// several pipelines divides its memory through their budgets; see statestore.Budget.SetShare. A larger budget only
 	// caches more state: epochs and buffers do not grow with it.
@@ -199,7 +202,7 @@ func (o *Options) newPipeline() *Pipeline {
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
 		EpochMax: cmp.Or(o.Epoch, o.Graph.Options.EpochMax), EpochWithoutOutput: cmp.Or(o.Epoch, o.Graph.Options.EpochWithoutOutput),
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
-		ConnectorOf: p.connector,
+		ConnectorOf: p.connector, MayRepeat: p.mayRepeat,
 	})
 	s.Reads.Locate = p.locate
 	p.streams = newStreamCheck(divided, s.Client)

@@ -34,15 +34,21 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 		if !s.Last.FoundNone() {
 			continue
 		}
-		switch target, remedy, err := w.earlierResults(ctx, n); {
+		switch found, err := w.earlierResults(ctx, n); {
 		case err != nil && n.Sink.Outbox == nil:
 			return fmt.Errorf("sink %s: look for earlier results: %w", n.Name, err)
 		case errors.Is(err, connectors.ErrTransient):
 			s.FreshStart.Unchecked = append(s.FreshStart.Unchecked, committed.ShapeOf(n).Target)
 		case err != nil:
 			faults = append(faults, faultsIn(s.Plan.Graph, n, err)[0])
-		case target != "":
-			faults = append(faults, w.refuseResults(n, target, remedy))
+		default:
+			refused, err := w.refuseResults(ctx, n, found)
+			if err != nil {
+				return fmt.Errorf("sink %s: ask what the other writers of its target read: %w", n.Name, err)
+			}
+			if refused != nil {
+				faults = append(faults, *refused)
+			}
 		}
 	}
 	if len(faults) == 0 {
@@ -58,15 +64,32 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 	return errors.Join(faults...)
 }
 
-// refuseResults returns the fault of a sink whose target has earlier results.
-func (w *groupMembership) refuseResults(n *dsl.Node, target, remedy string) Fault {
+// refuseResults returns the fault of a sink whose target has earlier results that it would repeat, or nil.
+func (w *groupMembership) refuseResults(ctx context.Context, n *dsl.Node, all []*connectors.EarlierResults) (*Fault, error) {
 	p := w.shard.Plan
 	resume := "to continue that run, use its --data or --brokers"
 	if p.TemporaryLog {
 		resume = "with --data DIR, later runs continue instead"
 	}
-	refusal := outbox.RefuseResults(n, target, remedy)
-	return Fault{Node: n, Problem: p.Graph.Hide(refusal.Problem), Fix: p.Graph.Hide(refusal.Fix + "; " + resume)}
+	for _, found := range all {
+		switch refusal, err := outbox.Refusal(ctx, p.Graph.Name, n, found, w.shard.MayRepeat); {
+		case err != nil:
+			return nil, err
+		case refusal != nil:
+			return &Fault{Node: n, Problem: p.Graph.Hide(refusal.Problem), Fix: p.Graph.Hide(refusal.Fix + "; " + resume)}, nil
+		}
+	}
+	return nil, nil
+}
+
+// mayRepeat implements outbox.MayRepeat. Nothing tells a renamed and edited pipeline from a second one over the same
+// input. So any writer counts, unless the user runs both together, or the log knows that the other reads something else.
+func (p *Pipeline) mayRepeat(ctx context.Context, other string) (bool, error) {
+	if slices.Contains(p.options.Beside, other) {
+		return false, nil
+	}
+	differs, err := overview.ReadsNone(ctx, p.shard.Client, other, committed.InputHashes(p.shard.Plan.Graph))
+	return !differs, err
 }
 
 // hasLostEpochs reports whether the group's offsets or the changelog show epochs, although the splits topic has none.
@@ -82,24 +105,29 @@ func (w *groupMembership) hasLostEpochs(ctx context.Context) bool {
 	return hasState
 }
 
-// earlierResults describes a sink's target if that has results of the pipeline, and says how to clear it.
-func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (target, remedy string, _ error) {
+// earlierResults returns what the targets of a sink have. An entry can be nil.
+func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (found []*connectors.EarlierResults, _ error) {
 	s := w.shard
 	if sink := s.Sinks()[n]; sink != nil {
-		return sink.EarlierResults()
+		target, remedy, err := sink.EarlierResults()
+		if target != "" {
+			found = append(found, &connectors.EarlierResults{Target: target, Remedy: remedy})
+		}
+		return found, err
 	}
 	if n.Sink.Outbox != nil {
-		return outbox.EarlierResults(ctx, n, s.Connector(n))
+		remote, err := outbox.EarlierResults(ctx, n, s.Connector(n))
+		return append(found, remote), err
 	}
 	// Without transactions, records can also be those of a first epoch that failed.
 	if n.Sink.Log == nil || s.Plan.TemporaryLog || w.options.AtLeastOnce {
-		return "", "", nil
+		return nil, nil
 	}
 	topics := []string{n.Sink.Topic}
 	if n.Sink.Topic == "" {
 		all, err := s.Client.ListTopics(ctx)
 		if err != nil {
-			return "", "", err
+			return nil, err
 		}
 		topics = nil
 		for _, t := range all {
@@ -108,14 +136,19 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (targ
 			}
 		}
 	}
-	writer := s.Plan.Graph.Name
-	if n.Table != nil && n.Sink.Topic != "" { // several pipelines can share a stream's topic, but a table's has only its rows
-		writer = overview.AnyWriter
-	}
+	shared := n.Table == nil || n.Sink.Topic == "" // several pipelines can share a stream's topic, but a table's has only its rows
 	for _, topic := range topics {
-		if found, err := overview.HasResultsOf(ctx, s.Client, topic, writer, max(s.Plan.Graph.Options.Workers, 1)); found || err != nil {
-			return "topic " + topic, "run `millrace topic delete " + topic + "`, or write to another topic", err
+		writers, hasRecords, err := overview.LastWriters(ctx, s.Client, topic)
+		if err != nil {
+			return nil, err
+		}
+		inTopic := &connectors.EarlierResults{Target: "topic " + topic, Remedy: "run `millrace topic delete " + topic + "`, or write to another topic"}
+		if shared {
+			inTopic.Writers = writers
+		}
+		if len(inTopic.Writers) > 0 || !shared && hasRecords {
+			found = append(found, inTopic)
 		}
 	}
-	return "", "", nil
+	return found, nil
 }

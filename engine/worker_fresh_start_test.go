@@ -32,14 +32,14 @@ func inAskedSite(t *testing.T, test func(*testing.T, *site, *askedRemote)) {
 	})
 }
 
-func (r *askedRemote) earlierResults(context.Context, connectors.Env) (target, remedy string, _ error) {
+func (r *askedRemote) earlierResults(context.Context, connectors.Env) (*connectors.EarlierResults, error) {
 	if err := r.fault.Load(); err != nil {
-		return "", "", *err
+		return nil, *err
 	}
 	if len(r.got()) > 0 {
-		return "table t", "delete its rows", nil
+		return &connectors.EarlierResults{Target: "table t", Remedy: "delete its rows"}, nil
 	}
-	return "", "", nil
+	return nil, nil
 }
 
 func (r *askedRemote) setRows(rows ...string) {

@@ -5,6 +5,7 @@ package sinks
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,31 +66,30 @@ func sqlEarlierResults[S sqlServer](t *testing.T, db S) {
 	plan := func(table, source, key string) subject {
 		return newSubject(t, verbOf(db), emails, source, fmt.Sprintf("%s%s: {url: %q, table: %s, create: true}", key, verbOf(db), db.URL(), table))
 	}
-	findsEarlierResults(t, plan("e", "", ""), false, func() { db.Must("TRUNCATE e") })
-	findsEarlierResults(t, plan("t", "table: id", ""), true, func() { db.Must("DELETE FROM t") })
+	findsEarlierResults(t, plan("e", "", ""), []string{"test"}, func() { db.Must("TRUNCATE e") })
+	findsEarlierResults(t, plan("t", "table: id", ""), nil, func() { db.Must("DELETE FROM t") })
 	if plan("u", "", "key: id, ").plan.Outbox.EarlierResults != nil {
 		t.Error("a stream that replaces its rows by key is asked for earlier results")
 	}
 }
 
 // A fresh start appended all rows to the table a second time, or kept the keys that had been deleted meanwhile. empty
-// deletes the table's rows. ofOthers is set if the rows of another pipeline count too.
-func findsEarlierResults(t *testing.T, s subject, ofOthers bool, empty func()) {
-	expect := func(pipeline string, found bool) {
+// deletes the table's rows.
+func findsEarlierResults(t *testing.T, s subject, writers []string, empty func()) {
+	expect := func(hasRows bool) {
 		t.Helper()
-		target, _, err := s.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: pipeline})
-		if err != nil || (target != "") != found {
-			t.Errorf("pipeline %s finds %q: %v", pipeline, target, err)
+		found, err := s.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: "renamed"})
+		if err != nil || (found != nil) != hasRows || hasRows && !slices.Equal(found.Writers, writers) {
+			t.Errorf("found %v: %v", found, err)
 		}
 	}
-	expect("test", false)
+	expect(false)
 	if _, err := sinktest.Deliver(t, s.open(), sinktest.Delivery(s.rows(changes("1a")...))); err != nil {
 		t.Fatal(err)
 	}
-	expect("test", true)
-	expect("other", ofOthers)
+	expect(true)
 	empty()
-	expect("test", false)
+	expect(false)
 }
 
 // A frozen server kept a delivery waiting without end, so no outage was shown.

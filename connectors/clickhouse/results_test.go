@@ -13,15 +13,15 @@ import (
 func TestEarlierResults(t *testing.T) {
 	for answer, want := range map[string]string{
 		"":         "|<nil>",
-		`{"1": 1}`: "table t|truncate the table|<nil>",
+		`{"1": 1}`: "{table t truncate the table []}|<nil>",
 		"Code: 497. DB::Exception: me: Not enough privileges": "grant SELECT on t",
 	} {
 		plan, err := sinktest.Plan(sinkSpec, numbers, (&mock{definition: withWindow, anyRow: answer}).start(t, ""))
 		if err != nil {
 			t.Fatal(err)
 		}
-		target, remedy, err := plan.Outbox.EarlierResults(t.Context(), connectors.Env{})
-		if got := fmt.Sprintf("%s|%s|%v", target, remedy, err); !strings.Contains(got, want) || answer == "" && target != "" {
+		found, err := plan.Outbox.EarlierResults(t.Context(), connectors.Env{})
+		if got := fmt.Sprintf("%v|%v", found, err); !strings.Contains(got, want) || answer == "" && found != nil {
 			t.Errorf("after the answer %q: got %s, want %s", answer, got, want)
 		}
 	}

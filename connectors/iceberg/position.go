@@ -82,21 +82,26 @@ func (t *target) verify(ctx context.Context, env connectors.Env, d connectors.De
 }
 
 // earlierResults implements connectors.OutboxPlan.EarlierResults. Only a stream can share its target with other writers.
-func (t *target) earlierResults(ctx context.Context, env connectors.Env) (target, remedy string, _ error) {
+func (t *target) earlierResults(ctx context.Context, env connectors.Env) (found *connectors.EarlierResults, _ error) {
 	err := t.visit(ctx, env, func(_ *session, loaded *catalog.Table) error {
-		isOwn := func(property string) bool {
-			at, ok := positionIn(loaded, property)
-			return ok && at.Pipeline == env.Pipeline
-		}
-		if loaded == nil || t.mode == appendMode && !slices.ContainsFunc(positionProperties(loaded), isOwn) {
+		if loaded == nil || loaded.Current() == nil || loaded.Current().Summary["total-records"] == "0" {
 			return nil
 		}
-		if current := loaded.Current(); current != nil && current.Summary["total-records"] != "0" {
-			target, remedy = "table "+t.name.String(), "drop the table"
+		var writers []string
+		if t.mode == appendMode {
+			for _, property := range positionProperties(loaded) {
+				if at, ok := positionIn(loaded, property); ok {
+					writers = append(writers, at.Pipeline)
+				}
+			}
+			if len(writers) == 0 {
+				return nil
+			}
 		}
+		found = &connectors.EarlierResults{Target: "table " + t.name.String(), Remedy: "drop the table", Writers: writers}
 		return nil
 	})
-	return target, remedy, err
+	return found, err
 }
 
 // compare returns the position of a table, which may be nil, and the verdict on it.

@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -111,16 +112,24 @@ func TestAnOutageIsNoVerdict(t *testing.T) {
 // A fresh start of a mirror kept the keys that had been deleted meanwhile.
 func TestEarlierResultsOfAMirror(t *testing.T) {
 	r := newRig(t, "n: int64", "n", "")
-	want := func(pipeline, want string) {
-		t.Helper()
-		if got, _, err := r.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: pipeline}); got != want || err != nil {
-			t.Errorf("pipeline %s finds %q, want %q: %v", pipeline, got, want, err)
-		}
-	}
-	want("test", "")
+	r.wantEarlier(t, "<nil>")
 	r.send(`{"n":1}`)
-	want("test", "table web.t")
-	want("renamed", "table web.t")
+	r.wantEarlier(t, "&{table web.t drop the table []}")
 	r.send(`-{"n":1}`)
-	want("test", "")
+	r.wantEarlier(t, "<nil>")
+}
+
+// A renamed pipeline appended all rows again.
+func TestEarlierResultsNameTheWritersOfAStream(t *testing.T) {
+	r := newRig(t, "n: int64", "", "")
+	r.wantEarlier(t, "<nil>")
+	r.send(`{"n":1}`)
+	r.wantEarlier(t, "&{table web.t drop the table [test]}")
+}
+
+func (r *rig) wantEarlier(t *testing.T, want string) {
+	t.Helper()
+	if got, err := r.plan.Outbox.EarlierResults(t.Context(), connectors.Env{Pipeline: "renamed"}); fmt.Sprint(got) != want || err != nil {
+		t.Errorf("found %v, want %s: %v", got, want, err)
+	}
 }

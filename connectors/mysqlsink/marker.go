@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
@@ -93,6 +94,19 @@ func (s *session) survey(ctx context.Context, d connectors.Delivered) (f sqlsink
 		f.Replaced, err = s.identify(ctx, identity{row[2], row[3]})
 	}
 	return f, err
+}
+
+// Pipelines implements sqlsink.Database.
+func (t *target) Pipelines(ctx context.Context, env connectors.Env, conn sqlsink.Conn) ([]string, error) {
+	s, err := t.newSession(ctx, env, conn)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := s.conn.Query(ctx, "SELECT DISTINCT pipeline FROM "+s.markers().SQL()+" WHERE target = "+mysqlconn.Literal(s.Table.String()))
+	if isMissing(err) {
+		return nil, nil
+	}
+	return slices.Concat(rows...), s.explain(ctx, err)
 }
 
 // HasRows implements sqlsink.Database.

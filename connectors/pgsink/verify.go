@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -48,6 +49,17 @@ func (t *target) Survey(ctx context.Context, env connectors.Env, shared sqlsink.
 	f.Nonce = m[2]
 	f.Replaced = f.Identified && relation != has[1]
 	return f, nil
+}
+
+// Pipelines implements sqlsink.Database.
+func (t *target) Pipelines(ctx context.Context, _ connectors.Env, shared sqlsink.Conn) ([]string, error) {
+	conn := shared.(*pg.Conn)
+	has, err := conn.Row(ctx, relationsSQL, t.Table.SQL(), t.markers().SQL())
+	if err != nil || has[2] == "" {
+		return nil, err
+	}
+	rows, err := conn.Query(ctx, "SELECT DISTINCT pipeline FROM "+t.markers().SQL()+" WHERE target = $1", t.Table.String())
+	return slices.Concat(rows...), err
 }
 
 // HasRows implements sqlsink.Database.

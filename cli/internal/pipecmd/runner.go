@@ -40,6 +40,8 @@ type runner struct {
 
 	appended watch.Appended // only if temporary is set
 
+	latest atomic.Pointer[[]*version] // the files as they were last read
+
 	linked     sync.Once   // prints the console's link
 	summarized atomic.Bool // some pipeline has printed its summary
 }

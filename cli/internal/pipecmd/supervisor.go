@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/wait"
@@ -27,8 +26,7 @@ type supervisor struct {
 	files   *fileSet
 	hangups <-chan os.Signal
 
-	refusals sync.Map                   // by pipeline with a refusal in the log: whether that is from the last reload or later
-	latest   atomic.Pointer[[]*version] // the files as they were last read
+	refusals sync.Map // by pipeline with a refusal in the log: whether that is from the last reload or later
 
 	jobs     []*job
 	rejected int         // files that the last reload has refused and that have no job

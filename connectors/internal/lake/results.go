@@ -17,10 +17,10 @@ var deliveryName = regexp.MustCompile(`^[0-9a-f]{32}-\d+-\d{12}`)
 
 // earlierResults is connectors.OutboxPlan.EarlierResults. A file does not name its pipeline, so any file counts that a
 // sink of this format has written.
-func (p *sinkPlan) earlierResults(ctx context.Context, env connectors.Env, place string, open func(connectors.Env) (Target, error)) (target, remedy string, err error) {
+func (p *sinkPlan) earlierResults(ctx context.Context, env connectors.Env, place string, open func(connectors.Env) (Target, error)) (*connectors.EarlierResults, error) {
 	t, err := open(env)
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
 	defer t.Close()
 	found, searched := false, 0
@@ -30,7 +30,7 @@ func (p *sinkPlan) earlierResults(ctx context.Context, env connectors.Env, place
 		return !found && searched < maxSearched
 	})
 	if found {
-		return "folder " + place, "remove its files", nil
+		return &connectors.EarlierResults{Target: "folder " + place, Remedy: "remove its files"}, nil
 	}
-	return "", "", err
+	return nil, err
 }

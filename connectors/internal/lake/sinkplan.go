@@ -62,7 +62,7 @@ func PlanSink(in connectors.SinkInput, place string, open func(connectors.Env) (
 	outbox := &connectors.OutboxPlan{
 		Writers: int(in.Config.Get("writers").Int), MaxBytes: roll.Get("size").Int, Every: roll.Get("every").Duration,
 		MaxBacklog: backlog.Int, Layout: p.layout(in.Format),
-		EarlierResults: func(ctx context.Context, env connectors.Env) (target, remedy string, err error) {
+		EarlierResults: func(ctx context.Context, env connectors.Env) (*connectors.EarlierResults, error) {
 			return p.earlierResults(ctx, env, place, open)
 		},
 		New: func(env connectors.Env) (connectors.OutboxSink, error) {

@@ -19,6 +19,8 @@ type Database interface {
 	Open(ctx context.Context, env connectors.Env, conn Conn) (Session, error)
 	// Survey changes nothing. On a standby, which may only lag, it returns ErrTransient.
 	Survey(ctx context.Context, env connectors.Env, conn Conn, d connectors.Delivered) (Survey, error)
+	// Pipelines lists the pipelines that have a marker for a table of this name.
+	Pipelines(ctx context.Context, env connectors.Env, conn Conn) ([]string, error)
 	// HasRows reports whether the table, which must exist, has any row.
 	HasRows(ctx context.Context, env connectors.Env, conn Conn) (bool, error)
 	// ListKeys is connectors.OutboxPlan.Keys, given the key's columns in its order.

@@ -27,20 +27,44 @@ func (t target) verify(ctx context.Context, env connectors.Env, d connectors.Del
 }
 
 // earlierResults implements connectors.OutboxPlan.EarlierResults. The copy of a table must have no other rows, so any
-// row counts. A stream can share its target, so rows count only if the pipeline's marker shows that it has written there.
-func (t target) earlierResults(ctx context.Context, env connectors.Env) (target, remedy string, _ error) {
+// row counts. A stream can share its target, so rows count only if a marker shows that a pipeline has written there.
+func (t target) earlierResults(ctx context.Context, env connectors.Env) (found *connectors.EarlierResults, _ error) {
 	err := t.borrow(ctx, env, func(conn Conn) error {
-		m, err := t.db.Survey(ctx, env, conn, connectors.Delivered{Inherits: true})
-		if err != nil || m.Absent || !t.Rows.Changes && (!m.Marked || m.Replaced) {
+		m, err := t.db.Survey(ctx, env, conn, connectors.Delivered{})
+		if err != nil || m.Absent {
 			return err
+		}
+		var writers []string
+		if !t.Rows.Changes {
+			if writers, err = t.presentWriters(ctx, env, conn); err != nil || len(writers) == 0 {
+				return err
+			}
 		}
 		hasRows, err := t.db.HasRows(ctx, env, conn)
 		if hasRows {
-			target, remedy = "table "+t.table, "delete its rows"
+			found = &connectors.EarlierResults{Target: "table " + t.table, Remedy: "delete its rows", Writers: writers}
 		}
 		return err
 	})
-	return target, remedy, err
+	return found, err
+}
+
+// presentWriters returns the pipelines that have written to this table, and not to a former one of the same name.
+func (t target) presentWriters(ctx context.Context, env connectors.Env, conn Conn) (writers []string, _ error) {
+	marked, err := t.db.Pipelines(ctx, env, conn)
+	if err != nil {
+		return nil, err
+	}
+	for _, env.Pipeline = range marked {
+		m, err := t.db.Survey(ctx, env, conn, connectors.Delivered{Inherits: true})
+		if err != nil {
+			return nil, err
+		}
+		if m.Marked && !m.Replaced {
+			writers = append(writers, env.Pipeline)
+		}
+	}
+	return writers, nil
 }
 
 // inTime applies the option timeout to a call.

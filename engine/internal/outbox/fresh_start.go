@@ -24,39 +24,63 @@ const searchTimeout = 10 * time.Second
 
 // EarlierResults calls the sink's function of that name, if it has one. It returns ErrTransient in an outage. After any
 // other error the user must decide, so that error is a *connectors.SetupError.
-func EarlierResults(ctx context.Context, sink *dsl.Node, env connectors.Env) (target, remedy string, err error) {
+func EarlierResults(ctx context.Context, sink *dsl.Node, env connectors.Env) (*connectors.EarlierResults, error) {
 	if sink.Sink.Outbox.EarlierResults == nil {
-		return "", "", nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	target, remedy, err = sink.Sink.Outbox.EarlierResults(ctx, env)
+	found, err := sink.Sink.Outbox.EarlierResults(ctx, env)
 	if err == nil {
-		return target, remedy + ", or write elsewhere", nil
+		if found != nil {
+			found.Remedy += ", or write elsewhere"
+		}
+		return found, nil
 	}
 	if transient(err) || ctx.Err() != nil {
-		return "", "", connectors.Transient(err)
+		return nil, connectors.Transient(err)
 	}
 	cause, fix := err.Error(), "let the sink read its target"
 	if setup, ok := errors.AsType[*connectors.SetupError](err); ok && setup.Fix != "" {
 		cause, fix = setup.Problem, setup.Fix
 	}
-	return "", "", &connectors.SetupError{
+	return nil, &connectors.SetupError{
 		Problem: "this run starts from scratch, and cannot tell whether the target has the results of an earlier one: " + cause,
 		Fix:     fmt.Sprintf("if it has none, or they may stay, run once with --drop-state %s; otherwise, %s", sink.Name, fix),
 	}
 }
 
-// RefuseResults returns the error for a sink of any kind whose target has the results of an earlier run.
-func RefuseResults(sink *dsl.Node, target, remedy string) *connectors.SetupError {
-	harm, accept := "they would count twice", "append all the same"
-	if sink.Table != nil && (sink.Sink.Log != nil || sink.Sink.Outbox != nil) {
-		harm, accept = "nothing would delete its outdated rows", "keep those rows"
+// MayRepeat reports whether a pipeline that starts from scratch may write the rows of another pipeline again.
+type MayRepeat func(ctx context.Context, other string) (bool, error)
+
+// Refusal returns the error for a sink of any kind whose target has earlier results, or nil if they do no harm.
+// found may be nil.
+func Refusal(ctx context.Context, pipeline string, sink *dsl.Node, found *connectors.EarlierResults, mayRepeat MayRepeat) (*connectors.SetupError, error) {
+	if found == nil {
+		return nil, nil
 	}
-	return &connectors.SetupError{
-		Problem: target + " has the results of an earlier run, and this one starts from scratch, so " + harm,
-		Fix:     fmt.Sprintf("%s, or %s with --drop-state %s", remedy, accept, sink.Name),
+	if len(found.Writers) == 0 || slices.Contains(found.Writers, pipeline) {
+		harm, accept := "they would count twice", "append all the same"
+		if sink.Table != nil && (sink.Sink.Log != nil || sink.Sink.Outbox != nil) {
+			harm, accept = "nothing would delete its outdated rows", "keep those rows"
+		}
+		return &connectors.SetupError{
+			Problem: found.Target + " has the results of an earlier run, and this one starts from scratch, so " + harm,
+			Fix:     fmt.Sprintf("%s, or %s with --drop-state %s", found.Remedy, accept, sink.Name),
+		}, nil
 	}
+	for _, other := range found.Writers {
+		switch repeats, err := mayRepeat(ctx, other); {
+		case err != nil:
+			return nil, err
+		case repeats:
+			return &connectors.SetupError{
+				Problem: fmt.Sprintf("%s has the results of pipeline %s, which may have read the same input, and this one starts from scratch, so they could count twice", found.Target, other),
+				Fix:     fmt.Sprintf("if the two pipelines write different rows, run once with --drop-state %s; if you have renamed %s, give it that name back, or %s", sink.Name, other, found.Remedy),
+			}, nil
+		}
+	}
+	return nil, nil
 }
 
 // clearedTargets lists the targets that have no earlier results, by OutboxShape.Target. It is safe for concurrent use.
@@ -86,14 +110,18 @@ func (b *box) checkTarget(ctx context.Context) error {
 		if o.target != b.target || !o.unchecked.Load() {
 			continue
 		}
-		target, remedy, err := EarlierResults(ctx, o.node, o.env)
-		switch {
-		case b.cleared(): // another partition was faster, so the answer can be about this run's rows
+		found, err := EarlierResults(ctx, o.node, o.env)
+		if b.cleared() { // another partition was faster, so the answer can be about this run's rows
 			return nil
-		case err != nil:
+		}
+		if err != nil {
 			return err
-		case target != "":
-			return RefuseResults(o.node, target, remedy)
+		}
+		switch refusal, err := Refusal(ctx, o.env.Pipeline, o.node, found, b.set.MayRepeat); {
+		case err != nil:
+			return connectors.Transient(err)
+		case refusal != nil:
+			return refusal
 		}
 	}
 	b.set.cleared.add(b.target)

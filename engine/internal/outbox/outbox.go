@@ -37,6 +37,8 @@ type Options struct {
 	Env    func(*dsl.Node) connectors.Env
 	Wakeup wait.Signal   // notified when Due or Err may have changed
 	Keep   time.Duration // how long delivered rows stay, at least
+	// MayRepeat judges the earlier results in a target that was down at the first start.
+	MayRepeat MayRepeat
 	// Count adds one to a counter of a sink.
 	Count func(sink *dsl.Node, counter string)
 	// Watch is monitor.Progress.Watch.

@@ -4,38 +4,39 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	logrecord "github.com/millrace/millrace/log/record"
 )
 
-// AnyWriter stands in the place of a pipeline's name for every producer.
-const AnyWriter = ""
-
-// HasResultsOf reports whether a pipeline has committed any of the last batches of a topic. It knows them by their
-// watermark header, or by the producer ID of one of the pipeline's shards, which outlives the pipeline's deletion. It
-// finds none in a topic that is missing, or that ACLs hide.
-func HasResultsOf(ctx context.Context, c *client.Client, topic, pipeline string, shards int) (bool, error) {
-	found, err := hasResultsOf(ctx, c, topic, pipeline, shards)
+// LastWriters reports whether a topic has committed records, and returns the pipelines that have written its last
+// batches. It knows them by their watermark header, or by the producer ID of a shard, which outlives the pipeline's
+// deletion. It finds nothing in a topic that is missing, or that ACLs hide.
+func LastWriters(ctx context.Context, c *client.Client, topic string) (pipelines []string, hasRecords bool, err error) {
+	pipelines, hasRecords, err = lastWriters(ctx, c, topic)
 	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) {
-		return false, nil
+		return nil, false, nil
 	}
-	return found, err
+	return pipelines, hasRecords, err
 }
 
-func hasResultsOf(ctx context.Context, c *client.Client, topic, pipeline string, shards int) (bool, error) {
+func lastWriters(ctx context.Context, c *client.Client, topic string) (pipelines []string, hasRecords bool, _ error) {
 	t, err := c.DescribeTopic(ctx, topic)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	starts, ends, err := logrange.Bounds(ctx, c, client.LastStable, logrange.Partitions(topic, len(t.Partitions))...)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes})
 	defer f.Close()
@@ -46,17 +47,15 @@ func hasResultsOf(ctx context.Context, c *client.Client, topic, pipeline string,
 			open++
 		}
 	}
-	producers := map[int64]bool{}
+	writers, producers := map[string]bool{}, map[int64]bool{}
 	for open > 0 {
 		cursor, got, err := f.Next(ctx)
 		if err != nil {
-			return false, err
+			return nil, false, err
 		}
-		if namesWriter(*got, pipeline) {
-			return true, nil
-		}
+		hasRecords = addNamedWriters(writers, *got) || hasRecords
 		for _, batch := range got.Batches {
-			if h, err := logrecord.ParseHeader(batch); err == nil && h.ProducerID >= 0 {
+			if h, err := logrecord.ParseHeader(batch); err == nil && h.Transactional() {
 				producers[h.ProducerID] = true
 			}
 		}
@@ -65,48 +64,57 @@ func hasResultsOf(ctx context.Context, c *client.Client, topic, pipeline string,
 			open--
 		}
 	}
-	if len(producers) == 0 || pipeline == AnyWriter {
-		return false, nil
+	if len(producers) > 0 {
+		err = addOwners(ctx, c, writers, slices.Collect(maps.Keys(producers)))
 	}
-	return isAnyShard(ctx, c, producers, pipeline, shards)
+	return slices.Sorted(maps.Keys(writers)), hasRecords, err
 }
 
-// namesWriter reports whether a watermark header in the batches names the pipeline. Any record names AnyWriter.
-func namesWriter(batches client.Fetched, pipeline string) bool {
+// addNamedWriters adds the pipelines that the watermark headers in the batches name, and reports whether there is any record.
+func addNamedWriters(writers map[string]bool, batches client.Fetched) (hasRecords bool) {
 	batches.From = 0 // the header is on the first record of a batch
 	var records client.Records
 	for records.Reset(&batches); records.Next(); {
-		if pipeline == AnyWriter {
-			return true
-		}
+		hasRecords = true
 		for all := records.Headers(); all.Next(); {
 			if string(all.Key) != sinkwatermark.Header {
 				continue
 			}
-			if tag, ok := sinkwatermark.ParseHeaderValue(all.Value); ok && tag.Pipeline == pipeline {
-				return true
+			if tag, ok := sinkwatermark.ParseHeaderValue(all.Value); ok && tag.Pipeline != "" {
+				writers[tag.Pipeline] = true
 			}
 		}
 	}
-	return false
+	return hasRecords
 }
 
-// isAnyShard reports whether one of the producers has the transactional ID of a shard of the pipeline.
-func isAnyShard(ctx context.Context, c *client.Client, producers map[int64]bool, pipeline string, shards int) (bool, error) {
-	for shard := range shards { // one at a time, since each has its own coordinator
-		req := kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{fmt.Sprint(pipeline, "/", shard)}}
-		resp, err := req.RequestWith(ctx, c.Cluster())
-		if err != nil {
-			return false, err
-		}
-		for _, state := range resp.TransactionStates {
-			switch err := kerr.ErrorForCode(state.ErrorCode); {
-			case err == nil && producers[state.ProducerID]:
-				return true, nil
-			case kerr.IsRetriable(err):
-				return false, fmt.Errorf("%w: %w", client.ErrRetriable, err)
-			}
+// shardID matches the transactional ID of a pipeline's shard.
+var shardID = regexp.MustCompile(`^(.+)/\d+$`)
+
+// addOwners adds the pipelines whose shards have one of the producer IDs.
+func addOwners(ctx context.Context, c *client.Client, writers map[string]bool, producers []int64) error {
+	req := kmsg.ListTransactionsRequest{ProducerIDFilters: producers, DurationFilterMillis: -1}
+	resp, err := req.RequestWith(ctx, c.Cluster())
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); kerr.IsRetriable(err) {
+		return fmt.Errorf("%w: %w", client.ErrRetriable, err)
+	}
+	for _, state := range resp.TransactionStates {
+		if id := shardID.FindStringSubmatch(state.TransactionalID); id != nil && IsPipelineName(id[1]) {
+			writers[id[1]] = true
 		}
 	}
-	return false, nil
+	return nil
+}
+
+// ReadsNone reports whether this log knows that a pipeline has none of the inputs, which are committed.InputHashes.
+func ReadsNone(ctx context.Context, c *client.Client, pipeline string, inputs []string) (bool, error) {
+	last := &New(pipeline, nil).last
+	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err != nil || last.Fingerprints == nil {
+		return false, err
+	}
+	its := last.Fingerprints.Inputs
+	return len(its) > 0 && !slices.ContainsFunc(inputs, func(input string) bool { return slices.Contains(its, input) }), nil
 }

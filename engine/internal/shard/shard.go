@@ -43,6 +43,7 @@ type Options struct {
 	Progress    *monitor.Progress
 	Spans       *spans.Recorder // nil records none
 	ConnectorOf func(*monitor.Progress, *dsl.Node) connectors.Env
+	MayRepeat   outbox.MayRepeat
 
 	Index          int    // the shard's number in the layout
 	Version, Shape string // of the pipeline; see layout.Layout
@@ -162,7 +163,7 @@ func New(o Options) *Shard {
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
 		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.Wakeup, Keep: outbox.DefaultKeep,
 		Count: func(sink *dsl.Node, counter string) { o.Progress.Context(sink).Counter(counter).Add(1) },
-		Watch: o.Progress.Watch,
+		Watch: o.Progress.Watch, MayRepeat: o.MayRepeat,
 	}}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
