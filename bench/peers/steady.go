@@ -19,12 +19,12 @@ const rehearsalSpeed = 5
 
 // steadyWorks returns the works with steady input. The highest rate comes first, since it warms a JVM up for the others.
 func steadyWorks(o options) []work {
-	const tumbling, filter = "engines/tumbling", "steady/filter"
+	const tumbling, corrected, filter = "engines/tumbling", "steady/corrected", "steady/filter"
 	works := []work{
 		{name: "tumbling100k", path: tumbling, flow: flow{rate: 100_000}, timed: true},
 		{name: "tumbling10k", path: tumbling, timed: true},
 		{name: "tumbling1k", path: tumbling, flow: flow{rate: 1000}, timed: true},
-		{name: "corrected1k", path: "steady/corrected", flow: flow{rate: 1000}, updates: true},
+		{name: "corrected1k", path: corrected, flow: flow{rate: 1000}, updates: true},
 		{name: "filter10k", path: filter, timed: true},
 		{name: "filter1k", path: filter, flow: flow{rate: 1000}, timed: true},
 		{name: "pipelines", path: tumbling, flow: flow{rate: 1000}, pipelines: 20, label: "tumbling, 20 pipelines"},
@@ -45,7 +45,7 @@ func steadyWorks(o options) []work {
 		w.flow.leadIn = min(3*time.Second, o.duration)
 		w.flow.counted = o.duration
 		switch {
-		case w.timed:
+		case w.timed || w.path == corrected:
 			w.sides = append(w.sides, flink, flink10)
 			w.flow.head = o.rows / 4 // for the code that Flink generates
 		case w.flow.keys > 0:
