@@ -11,6 +11,7 @@ var (
 	_ connectors.LookaheadReader = findingReader{}
 	_ connector.ContentsReader   = findingReader{}
 	_ connector.ForwardingReader = findingReader{}
+	_ connector.RecallingReader  = findingReader{}
 	_ connector.WatermarkReader  = findingReader{}
 
 	_ connectors.FindingReader   = intakeReader{}

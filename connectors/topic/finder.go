@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -55,18 +56,80 @@ func (r findingReader) NewFinder() connectors.Finder {
 	return &finder{log: r.source.refetcher, partition: r.cursor.Partition}
 }
 
+// Recall implements connector.RecallingReader.
+func (r findingReader) Recall(offset int64) (key, value []byte, ok bool) {
+	f := r.fetched
+	if i := slices.IndexFunc(r.spent, func(f *client.Fetched) bool { return covers(f, offset) }); i >= 0 {
+		f = r.spent[i]
+	}
+	if !covers(f, offset) {
+		return nil, nil, false
+	}
+	key, value, ok = r.recalled.seek(f, offset)
+	if r.intake { // see keyless
+		key = nil
+	}
+	return key, value, ok
+}
+
+// releaseSpent releases the fetches that the last Read has finished.
+func (r *reader) releaseSpent() {
+	for _, f := range r.spent {
+		if r.recalled.in == f {
+			r.recalled.release()
+		}
+		f.Release()
+	}
+	clear(r.spent)
+	r.spent = r.spent[:0]
+}
+
+// covers reports whether an offset is in the range of a fetch, which may be nil.
+func covers(f *client.Fetched, offset int64) bool {
+	return f != nil && f.From <= offset && offset < f.Next
+}
+
+// seeker finds records in a fetch. It passes over each only once while the offsets ascend.
+type seeker struct {
+	in      *client.Fetched // nil unless records is at one of its records
+	records client.Records
+}
+
+func (s *seeker) seek(f *client.Fetched, offset int64) (key, value []byte, ok bool) {
+	more := true
+	if s.in != f || s.records.Offset > offset {
+		s.in = f
+		s.records.Reset(f)
+		more = s.records.Next()
+	}
+	for more && s.records.Offset < offset {
+		more = s.records.Next()
+	}
+	if !more {
+		s.release()
+	}
+	if !more || s.records.Offset != offset {
+		return nil, nil, false // compacted
+	}
+	return s.records.Key, s.records.Value, true
+}
+
+func (s *seeker) release() {
+	s.records.Release()
+	s.in = nil
+}
+
 // finder reads single records of a partition.
 type finder struct {
 	log       *refetcher
 	partition client.TopicPartition
 	fetched   *client.Fetched // the last fetch, or nil
-	records   client.Records
-	at        bool // records is at a record of fetched
+	seeker    seeker
 }
 
 // Find implements connectors.Finder. An offset never names two records, however old it is.
 func (f *finder) Find(ctx context.Context, offset int64, _ bool) (key, value []byte, ok bool) {
-	if f.fetched == nil || offset < f.fetched.From || offset >= f.fetched.Next {
+	if !covers(f.fetched, offset) {
 		got, err := f.log.fetch(ctx, f.partition, offset)
 		if err != nil {
 			return nil, nil, false // retention has deleted it, or the pipeline is stopping
@@ -74,23 +137,13 @@ func (f *finder) Find(ctx context.Context, offset int64, _ bool) (key, value []b
 		if f.fetched != nil {
 			f.fetched.Release()
 		}
-		f.fetched, f.at = got, false
+		f.fetched = got
 	}
-	if !f.at || f.records.Offset > offset {
-		f.records.Reset(f.fetched)
-		f.at = f.records.Next()
-	}
-	for f.at && f.records.Offset < offset {
-		f.at = f.records.Next()
-	}
-	if !f.at || f.records.Offset != offset {
-		return nil, nil, false // compacted
-	}
-	return f.records.Key, f.records.Value, true
+	return f.seeker.seek(f.fetched, offset)
 }
 
 // Close implements connectors.Finder.
 func (f *finder) Close() error {
-	f.records.Release()
+	f.seeker.release()
 	return nil
 }

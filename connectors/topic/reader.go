@@ -50,7 +50,9 @@ type reader struct {
 	stopAfterMs int64 // see Range.StopAfter
 	finished    bool  // see finish
 
-	fetched    *client.Fetched // being decoded; nil between fetches
+	fetched    *client.Fetched   // being decoded; nil between fetches
+	spent      []*client.Fetched // those that the last Read has finished; see Recall
+	recalled   seeker
 	records    client.Records
 	watermarks readHeaders
 	held       bool // the current record is yet to be decoded
@@ -91,6 +93,7 @@ func (r *reader) LimitRows(rows int) { r.batchRows = min(rows, r.usualRows) }
 
 // reset begins the next result.
 func (r *reader) reset() {
+	r.releaseSpent()
 	r.out.Errors = r.out.Errors[:0]
 	r.out.Timestamps = r.out.Timestamps[:0]
 	r.pos.Offset = r.pos.Offset[:0]
@@ -311,10 +314,10 @@ func (r *reader) fail(rec *record.Record, cause error) {
 	})
 }
 
-// finishFetch releases the current fetch and sets the next offset.
+// finishFetch ends the current fetch and sets the next offset.
 func (r *reader) finishFetch(next int64) {
 	r.records.Release()
-	r.fetched.Release()
+	r.spent = append(r.spent, r.fetched)
 	r.watermarks.unseen = nil
 	r.next, r.fetched = next, nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -66,6 +67,9 @@ func (o *originals) record(live *liveRead, p *columnar.Positions, i int32) (key,
 	if value := live.Original(p, i); value != nil {
 		return nil, value
 	}
+	if key, value, ok := live.recall(p, i); ok {
+		return key, value
+	}
 	origin := p.Origins().At(i)
 	if o.finders[origin] == nil {
 		f := o.readers.newFinder(origin)
@@ -96,14 +100,23 @@ func (o *originals) close() (err error) {
 // liveRead is the read whose rows are passing through a chain. It is zero between reads, and in
 // the chain of a keyed operator.
 type liveRead struct {
-	reader connectors.OriginalReader
-	pos    *columnar.Positions
+	reader    connectors.OriginalReader // may be nil
+	recalling connector.RecallingReader // likewise
+	pos       *columnar.Positions
+}
+
+// recall returns the record behind row i of p, if that is from the split of the read and the reader still has it.
+func (r *liveRead) recall(p *columnar.Positions, i int32) (key, value []byte, ok bool) {
+	if r.recalling == nil || r.pos == nil || p.From != nil || p.Source != r.pos.Source || p.Split != r.pos.Split {
+		return nil, nil, false
+	}
+	return r.recalling.Recall(p.Offset[i])
 }
 
 // Original returns the record behind row i of p, or nil if it is not certain which one that is.
 func (r *liveRead) Original(p *columnar.Positions, i int32) []byte {
 	switch {
-	case r.pos == nil:
+	case r.reader == nil || r.pos == nil:
 		return nil
 	case r.pos == p:
 		return r.reader.Original(int(i))

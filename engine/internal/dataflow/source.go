@@ -48,12 +48,12 @@ type splitTask struct {
 	// Reading and delivering rows. The read goroutine owns these.
 	split        connectors.Split
 	reader       connectors.Reader
-	originals    connectors.OriginalReader // may be nil
-	pending      *connectors.Read          // read, but not delivered yet, as while the split is too far ahead
-	awaits       []*lookup                 // the lookups whose tables must be loaded before it reads
-	checks       *upstreamChecks           // nil if no upstream pipeline can have written its records
-	record       *recordColumns            // nil: all columns are the source's own
-	redriveQueue redriveQueue              // see failure_redrive.go
+	live         liveRead         // without positions
+	pending      *connectors.Read // read, but not delivered yet, as while the split is too far ahead
+	awaits       []*lookup        // the lookups whose tables must be loaded before it reads
+	checks       *upstreamChecks  // nil if no upstream pipeline can have written its records
+	record       *recordColumns   // nil: all columns are the source's own
+	redriveQueue redriveQueue     // see failure_redrive.go
 
 	chain *chain
 
@@ -93,7 +93,8 @@ type splitTask struct {
 // setReader makes the task read a split. A second reader that looks ahead in the split lives until ctx ends.
 func (s *splitTask) setReader(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
 	s.split, s.reader = split, reader
-	s.originals, _ = reader.(connectors.OriginalReader)
+	s.live.reader, _ = reader.(connectors.OriginalReader)
+	s.live.recalling, _ = reader.(connector.RecallingReader)
 	switch n := s.node; {
 	case n.RecordTimes:
 		s.assigner = &timeAssigner{node: n}
@@ -332,10 +333,8 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		s.warn(s.node.Name, rd.Warning)
 	}
 	if rows > 0 {
-		if s.originals != nil {
-			s.chain.fails.read = liveRead{s.originals, rd.Batch.Pos}
-			defer func() { s.chain.fails.read = liveRead{} }()
-		}
+		s.chain.fails.read = liveRead{s.live.reader, s.live.recalling, rd.Batch.Pos}
+		defer func() { s.chain.fails.read = liveRead{} }()
 		s.chain.spans.Read(s.node, rd.Batch)
 		b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
 		if err != nil {

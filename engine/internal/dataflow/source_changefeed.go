@@ -67,7 +67,7 @@ func (ex *Execution) addChangefeed(feed dsl.Changefeed, splits map[*dsl.Node][]S
 	loop := &readLoop{task: f}
 	for i, m := range f.members {
 		m.loop = loop
-		m.originals = memberOriginals{f.reader, i}
+		m.live.reader = memberOriginals{f.reader, i}
 		if len(f.members) > 1 {
 			m.awaits, m.neverWaits = nil, true
 		}
