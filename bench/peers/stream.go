@@ -160,7 +160,7 @@ func (j *streamJob) pipelineNames() []string {
 // prepare writes the job's files and creates its topics.
 func (j *streamJob) prepare(ctx context.Context, stateMiB int) error {
 	w := j.work
-	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id, stateMiB)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
+	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id, stateMiB)), w.name + ".sql": []byte(w.flinkScript())}); err != nil {
 		return err
 	}
 	if w.pipelines > 1 {

@@ -254,6 +254,15 @@ func (w work) pipeline(id string, stateMiB int) string {
 	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, strings.Join(options, ", "), placeholder.ReplaceAllString(text, id+"-$1"))
 }
 
+// flinkScript returns Flink's SQL. Behind a distant broker it has no more tasks than partitions, since a reader without
+// a partition would hold every window open.
+func (w work) flinkScript() string {
+	if !w.distant {
+		return w.file(".sql")
+	}
+	return fmt.Sprintf("SET 'parallelism.default' = '%d';\n%s", w.inputPartitions(), w.file(".sql"))
+}
+
 // byWallClock reports whether the work's figure is wall time, and not processor time.
 func (w work) byWallClock() bool { return w.part == processorsPart || w.part == linkPart }
 
