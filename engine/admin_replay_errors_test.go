@@ -448,7 +448,7 @@ func TestLettersThatCannotBeReplayed(t *testing.T) {
   behind: {from: by, set: {n: 'int(v)'}}
 sinks: {o: {from: n, topic: out}, b: {from: behind, topic: wide}, dead: {from: errors, topic: dead}}`, func(t *testing.T, s *letterSite) {
 		s.fail(2, `{"v":"1x"}`, `{"v":"2"}`)
-		other := s.start(strings.NewReplacer("pipeline: p", "pipeline: q", "topic: out", "topic: wide").Replace(s.file), Options{State: &StatePolicy{Drop: []string{"b"}}})
+		other := s.start(strings.NewReplacer("pipeline: p", "pipeline: q", "topic: out", "topic: wide").Replace(s.file), Options{State: &StatePolicy{Drop: []string{"o", "b", "dead"}}})
 		s.awaitLetters(4)
 		s.must(other.stop())
 		const old = `{"node":"n","cause":"old","source":"s","split":"in/0","offset":%d,"time":null,"key":null,"raw":%s,"row":null}`
