@@ -52,7 +52,9 @@ func DecimalToFloat(units int64, scale uint8) float64 {
 	divisor := uint64(PowersOfTen[scale])
 	up, down := bits.LeadingZeros64(magnitude), bits.LeadingZeros64(divisor)
 	quotient, remainder := bits.Div64(magnitude<<up>>1, magnitude<<up<<63, divisor<<down)
-	return math.Copysign(math.Ldexp(float64(quotient|min(remainder, 1)), down-up-63), float64(units))
+	half := int64(quotient>>1 | quotient&1 | min(remainder, 1)) // a signed integer converts without a branch
+	const signBit, bias = 1 << 63, 1023
+	return float64(half) * math.Float64frombits(uint64(units)&signBit|uint64(bias+down-up-62)<<52)
 }
 
 // decimalTypes holds the Arrow type for each scale. Decimal64 is new in Arrow, so files for

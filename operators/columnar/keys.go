@@ -62,6 +62,14 @@ func (k *Keys) hash(rows []int32, statePartitions int32) {
 	k.Hash = resize(k.Hash, len(off)-1)
 	k.Partition = resize(k.Partition, len(off)-1)
 	hashes, partitions := k.Hash, k.Partition
+	if len(data) == 0 { // the keys of an aggregate of all rows
+		h := xxh3.Hash(nil)
+		partition := PartitionOf(h, statePartitions)
+		for _, i := range rows {
+			hashes[i], partitions[i] = h, partition
+		}
+		return
+	}
 	for _, i := range rows {
 		h := xxh3.Hash(data[off[i]:off[i+1]])
 		hashes[i] = h

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+
+	"github.com/millrace/millrace/internal/text/jsonscan"
 )
 
 // Set is a set of notations. One value can have several.
@@ -84,7 +86,7 @@ func Of(text []byte) Set {
 	if text[0] == '-' {
 		start = 1
 	}
-	point := skipDigits(text, start)
+	point := jsonscan.SkipDigits(text, start)
 	if point == start || text[start] == '0' && point > start+1 {
 		return ofOther(text)
 	}
@@ -122,7 +124,7 @@ func OfJSON(value []byte) Set {
 func ofFraction(text []byte, start, point int) (s Set) {
 	end := point
 	if text[point] == '.' {
-		end = skipDigits(text, point+1)
+		end = jsonscan.SkipDigits(text, point+1)
 		s = ofPlaces(text[point+1 : end])
 	}
 	switch {
@@ -152,13 +154,13 @@ func isExponent(text []byte) bool {
 	if len(text) > 1 && (text[1] == '+' || text[1] == '-') {
 		digits = 2
 	}
-	return text[0]|0x20 == 'e' && digits < len(text) && skipDigits(text, digits) == len(text)
+	return text[0]|0x20 == 'e' && digits < len(text) && jsonscan.SkipDigits(text, digits) == len(text)
 }
 
 // ofOther is for text that is no number as JSON writes them.
 func ofOther(text []byte) Set {
 	const dateBytes = len("2026-01-31")
-	digits := skipDigits(text, 0)
+	digits := jsonscan.SkipDigits(text, 0)
 	switch {
 	case text[0] == ' ' || text[len(text)-1] == ' ':
 		return cmp.Or(Of(bytes.Trim(text, " ")), Missing)
@@ -172,11 +174,11 @@ func ofOther(text []byte) Set {
 			return s
 		}
 	case digits > 0 && digits <= 2 && digits < len(text):
-		if end := skipDigits(text, digits+1); end <= digits+3 && end < len(text) && text[end] == text[digits] {
+		if end := jsonscan.SkipDigits(text, digits+1); end <= digits+3 && end < len(text) && text[end] == text[digits] {
 			return Text | ofMonth(text[:digits], firstLeft) | ofMonth(text[digits+1:end], firstRight)
 		}
 	}
-	if digits > 1 && text[0] == '0' || text[0] == '+' && skipDigits(text, 1) > 7 {
+	if digits > 1 && text[0] == '0' || text[0] == '+' && jsonscan.SkipDigits(text, 1) > 7 {
 		return Code
 	}
 	s := Text
@@ -184,7 +186,7 @@ func ofOther(text []byte) Set {
 		s = Comma
 	}
 	if mark := max(bytes.LastIndexByte(text, '.'), bytes.LastIndexByte(text, ',')); mark >= 0 {
-		s |= ofPlaces(text[mark+1 : skipDigits(text, mark+1)])
+		s |= ofPlaces(text[mark+1 : jsonscan.SkipDigits(text, mark+1)])
 	}
 	return s
 }
@@ -212,11 +214,4 @@ func ofMonth(digits []byte, first Set) Set {
 		return 0
 	}
 	return first << (n - 1)
-}
-
-func skipDigits(text []byte, p int) int {
-	for p < len(text) && text[p]-'0' <= 9 {
-		p++
-	}
-	return p
 }

@@ -24,7 +24,7 @@ func ShortDigits(v []byte, p int) (n int64, end int) {
 	}
 	x = Word(v, p+8) ^ ones*'0'
 	if count = leadingDigits(x); count == 8 {
-		return fewDigits(v, p+8, n, p)
+		return fewDigits(v, p+16, n*100_000_000+eightDigits(x), p)
 	}
 	return n*tens[count&7] + eightDigits(x<<8<<((56-8*count)&63)), p + 8 + count
 }
