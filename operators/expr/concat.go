@@ -64,9 +64,16 @@ func (n *concat) columns(e *Eval, sel []int32) vec {
 	}
 	out := e.newVec(laneText)
 	e.takeNulls(&out, ptrs...)
-	for _, i := range e.rows(sel) {
+	rows := e.rows(sel)
+	texts := make([][]string, len(parts)) // of one element for a constant
+	for k := range parts {
+		if texts[k], _ = operand[string](e, &parts[k], rows); parts[k].mask == 0 {
+			texts[k] = texts[k][:1]
+		}
+	}
+	for _, i := range rows {
 		if !out.isNull(i) && !e.tooMuch {
-			n.join(e, &out, parts, i)
+			n.join(e, &out, texts, i)
 		}
 	}
 	for k := range parts {
@@ -76,16 +83,24 @@ func (n *concat) columns(e *Eval, sel []int32) vec {
 }
 
 // join builds the text of row i.
-func (n *concat) join(e *Eval, out *vec, parts []vec, i int32) {
+func (n *concat) join(e *Eval, out *vec, parts [][]string, i int32) {
 	dst := e.arena
-	for k := range parts {
-		s := parts[k].str(i)
-		if len(dst)-len(e.arena)+len(s) > MaxValueBytes {
+	limit := len(dst) + MaxValueBytes
+	for _, texts := range parts {
+		s := texts[min(int(i), len(texts)-1)]
+		if len(dst)+len(s) > limit {
 			e.fail(&n.base, i, msgTooLong)
 			e.setNull(out, i)
 			return
 		}
-		dst = append(dst, s...)
+		switch len(s) { // separators and the numbers of a date are not worth a call
+		case 1:
+			dst = append(dst, s[0])
+		case 2:
+			dst = append(dst, s[0], s[1])
+		default:
+			dst = append(dst, s...)
+		}
 	}
 	out.text[i] = e.added(dst)
 }

@@ -30,7 +30,7 @@
 //   - Compiling: expr.go, compile.go, program.go, syntax.go.
 //   - Calls that the caller evaluates, such as aggregates: call.go, around.go.
 //   - Types and their checking: kind.go, shape.go, check*.go, exact.go, untyped.go.
-//   - Evaluation and its memory: eval.go, node.go, value.go, vec.go, scratch.go, slab.go, output.go.
+//   - Evaluation and its memory: eval.go, node.go, value.go, vec.go, scratch.go, slab.go, output.go, repeats.go.
 //   - Nodes for operators, columns and constants: arith_*.go, compare*.go, logic.go, choice.go, concat.go, nulls.go,
 //     set.go, let.go, column.go, constant.go.
 //   - Declaring and calling functions: builtin.go, fallback.go, apply*.go, rowcall*.go, shortcut.go.

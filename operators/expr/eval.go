@@ -32,6 +32,10 @@ type Eval struct {
 	follows bool
 	latest  int64
 
+	// See evaluateDistinct.
+	shares bool
+	pause  int // batches
+
 	// Variables of let, by slot.
 	vars        []vec
 	rowVars     []value
@@ -81,7 +85,7 @@ type Eval struct {
 // New returns an evaluator with its own scratch memory.
 func (p *Program) New() *Eval {
 	n := len(p.schema.Columns)
-	return &Eval{p: p, maxText: maxBatchText, cols: make([]vec, n), have: make([]bool, n),
+	return &Eval{p: p, shares: p.sharesResults(), maxText: maxBatchText, cols: make([]vec, n), have: make([]bool, n),
 		vars: make([]vec, p.slots), rowVars: make([]value, p.slots), outerFaults: make([]*Fault, p.slots),
 		meter: meter{maxWork: p.maxWork}, typed: map[untypedKey]typed{}, kernels: map[*stateful]kernel{}}
 }
@@ -117,7 +121,7 @@ func (e *Eval) run(b *columnar.Batch, mode Mode) (arrow.Array, *RowErrors, error
 		}
 		return arr, e.end(), nil
 	}
-	v := e.evaluate(b.Sel, mode)
+	v := e.evaluateDistinct(b.Sel, mode)
 	defer e.release(&v)
 	if e.tooMuch {
 		return nil, nil, e.wrap(errTooMuchText)
@@ -147,7 +151,7 @@ func (e *Eval) runFilter(b *columnar.Batch, into []int32, mode Mode) ([]int32, *
 	if mode == Columns && !e.p.root.info().opaque {
 		sel = e.filter(e.p.root, b.Sel)
 	} else {
-		v := e.evaluate(b.Sel, mode)
+		v := e.evaluateDistinct(b.Sel, mode)
 		sel = e.whereTrue(&v, b.Sel)
 		e.release(&v)
 	}
@@ -300,6 +304,9 @@ func (e *Eval) fault(n *base, msg string) *Fault {
 }
 
 func (e *Eval) faultOf(n *base, err error) *Fault {
+	if lazy, ok := err.(*textError); ok {
+		err = lazy.Unwrap() // once for both uses
+	}
 	return diagnosis.With(e.fault(n, err.Error()), diagnosis.Of(err))
 }
 

@@ -157,8 +157,7 @@ func splitPart(s, sep string, i int64) (string, error) {
 // can begin within a part if some remain to be dropped, and their number.
 func skipParts(s string, sep byte, n int64) (string, int64) {
 	for ; n > 0 && len(s) >= 8; s = s[8:] {
-		w := binary.LittleEndian.Uint64(scalar.Text(s)) ^ eachByte*uint64(sep)
-		found := ^((w&^highBits + ^uint64(highBits)) | w) & highBits
+		found := findInWord(s, sep)
 		count := int64(bits.OnesCount64(found))
 		if count >= n {
 			for ; n > 1; n-- {
@@ -169,6 +168,12 @@ func skipParts(s string, sep byte, n int64) (string, int64) {
 		n -= count
 	}
 	return s, n
+}
+
+// findInWord returns the high bit of each of the first eight bytes of s that equals c.
+func findInWord(s string, c byte) uint64 {
+	w := binary.LittleEndian.Uint64(scalar.Text(s)) ^ eachByte*uint64(c)
+	return ^((w&^highBits + ^uint64(highBits)) | w) & highBits
 }
 
 // checkEnd types first and last. Like a JSON member, they are null for JSON of another kind.

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"math/bits"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -51,6 +52,9 @@ func reverseColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 
 func flattenColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 	outer, inner := &args[0], &args[0].parts.of[0]
+	if out, ok := e.mergeAdjacent(outer, sel); ok {
+		return out
+	}
 	longest := int32(0)
 	out := e.pickLists(&inner.parts.of[0], n.shape.elem.kind, sel, e.notNull(outer, e.rows(sel)), func(at []int32, i int32) []int32 {
 		j, end := outer.bounds(i)
@@ -64,6 +68,33 @@ func flattenColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 	})
 	e.charge(int(longest), 0)
 	return out
+}
+
+// mergeAdjacent is flatten without a copy. It needs inner lists that follow each other in their column, as those of a literal do.
+func (e *Eval) mergeAdjacent(outer *vec, sel []int32) (_ vec, ok bool) {
+	inner, rows := &outer.parts.of[0], e.notNull(outer, e.rows(sel))
+	out, longest := listVec(e.positions(e.n), e.positions(e.n), inner.parts.of[0]), 0
+	for _, i := range rows {
+		first, last := outer.bounds(i)
+		var start, end int32
+		for j := first; j < last; j++ {
+			if inner.isNull(j) {
+				continue
+			}
+			from, to := inner.bounds(j)
+			if start == end {
+				start = from
+			} else if from != end {
+				return vec{}, false
+			}
+			end = to
+		}
+		out.parts.from[i], out.parts.to[i] = start, end
+		longest = max(longest, int(last-first)+int(end-start))
+	}
+	e.charge(longest, 0)
+	e.nullExcept(&out, sel, rows)
+	return e.hold(out), true
 }
 
 func sliceColumns(e *Eval, _ *rowCall, args []vec, sel []int32) vec {
@@ -127,6 +158,16 @@ func splitColumns(e *Eval, n *rowCall, args []vec, sel []int32) vec {
 
 // appendParts appends the parts of s between separators, or its characters if sep is empty. It stops beyond maxCells.
 func appendParts(parts []string, s, sep string) []string {
+	if len(sep) == 1 { // most parts are too short to be worth a call
+		start := 0
+		for at := 0; at+8 <= len(s) && len(parts) <= maxCells; at += 8 {
+			for found := findInWord(s[at:], sep[0]); found != 0; found &= found - 1 {
+				end := at + bits.TrailingZeros64(found)/8
+				parts, start = append(parts, s[start:end]), end+1
+			}
+		}
+		s = s[start:]
+	}
 	for len(parts) <= maxCells && (s != "" || sep != "") {
 		_, end := utf8.DecodeRuneInString(s)
 		if sep != "" {
@@ -177,12 +218,13 @@ func (n *closureCall) accumulate(e *Eval, list *vec, f *flatLists, longest int) 
 	index := []int64{0}
 	e.vars[n.slot+1] = vec{ints: index}
 	for ; ; index[0]++ {
-		rows = slices.DeleteFunc(rows, func(i int32) bool {
+		kept := 0
+		for _, i := range rows { // without a branch, since the lengths of lists are unpredictable
 			from, to := list.bounds(i)
-			at[i] = from + int32(index[0])
-			return at[i] >= to
-		})
-		if len(rows) == 0 {
+			at[i], rows[kept] = from+int32(index[0]), i
+			kept += b2i(at[i] < to)
+		}
+		if rows = rows[:kept]; kept == 0 {
 			break
 		}
 		e.vars[n.acc.slot] = acc

@@ -125,7 +125,21 @@ func floatToInt(x float64) (int64, error) {
 	return int64(x), nil
 }
 
+// isWord reports whether s has only ASCII letters, and so is no integer in any notation.
+func isWord(s string) bool {
+	for i := range len(s) {
+		if s[i]|0x20-'a' >= 26 {
+			return false
+		}
+	}
+	return true
+}
+
 func textToInt(s string) (int64, error) {
+	const refusal = "is not an integer"
+	if isWord(s) {
+		return 0, failedOnText("int", s, refusal)
+	}
 	var numbers scalar.Numbers
 	x, err := numbers.Int(scalar.Text(s))
 	switch err {
@@ -136,7 +150,7 @@ func textToInt(s string) (int64, error) {
 	case scalar.ErrAmbiguous:
 		return 0, errAmbiguous("int", s)
 	}
-	return 0, failedOnText("int", s, "is not an integer")
+	return 0, failedOnText("int", s, refusal)
 }
 
 func textToFloat(s string) (float64, error) {

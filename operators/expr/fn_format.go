@@ -172,6 +172,9 @@ func (h *placeholder) appendText(dst []byte, s string) ([]byte, error) {
 }
 
 func (h *placeholder) appendInt(dst []byte, x int64) ([]byte, error) {
+	if h.text == "%02d" && uint64(x) < 100 { // most fields of a date or a time
+		return append(dst, '0'+byte(x)/10, '0'+byte(x)%10), nil
+	}
 	base := 10
 	if h.verb == "x" {
 		base = 16

@@ -41,6 +41,10 @@ func like(s, pattern, escape string) (uint8, error) {
 	var retryText, retryPattern string
 	var literal string // the start of retryPattern, which only stands for itself; a retry begins where the text has it
 	for s != "" || pattern != "" {
+		if s != "" && pattern != "" && s[0] == pattern[0] && s[0] < utf8.RuneSelf && literalEnd(pattern[:1], escape) == 1 {
+			s, pattern = s[1:], pattern[1:]
+			continue
+		}
 		want, rest := cutRune(pattern)
 		escaped := want == escape && want != ""
 		if escaped {
@@ -57,8 +61,8 @@ func like(s, pattern, escape string) (uint8, error) {
 			if at < 0 {
 				return triFalse, nil
 			}
-			s = s[at:]
-			retryText, retryPattern = s, rest
+			retryText, retryPattern = s[at:], rest
+			s, rest = retryText[len(literal):], rest[len(literal):]
 		case want == "_" && !escaped && s != "":
 			_, s = cutRune(s)
 		case want != "" && strings.HasPrefix(s, want):
@@ -72,7 +76,7 @@ func like(s, pattern, escape string) (uint8, error) {
 				return triFalse, nil
 			}
 			retryText = retryText[at:]
-			s, rest = retryText, retryPattern
+			s, rest = retryText[len(literal):], retryPattern[len(literal):]
 		}
 		pattern = rest
 	}

@@ -166,10 +166,22 @@ func floatModulo(a, b float64) (float64, error) {
 	if b == 0 {
 		return 0, errDivZero
 	}
+	// math.Mod loops over the bits of the quotient. Unless that was rounded up to a whole number, one step is exact too.
+	x, y := math.Abs(a), math.Abs(b)
+	if q := math.Trunc(x / y); q < 1<<53 {
+		if rest := math.FMA(-q, y, x); rest >= 0 {
+			return math.Copysign(rest, a), nil
+		}
+	}
 	return math.Mod(a, b), nil
 }
 
-func power(a, b float64) (float64, error) { return math.Pow(a, b), nil }
+func power(a, b float64) (float64, error) {
+	if a > 0 && b > 0 && b < 0.5 { // a root, which math.Pow computes in this way after many tests
+		return math.Exp(b * math.Log(a)), nil
+	}
+	return math.Pow(a, b), nil
+}
 
 // least and greatest are min and max of two cells; of floats, NaN wins.
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -109,7 +110,7 @@ func appendJSONText(dst []byte, s string) ([]byte, error) {
 	return append(dst, quoted...), err
 }
 
-// escapedBytes marks the bytes that encoding/json may escape, alone or as a part of a character.
+// escapedBytes marks the ASCII characters that encoding/json escapes, and all other bytes.
 var escapedBytes = func() (table [256]bool) {
 	for c := range table {
 		table[c] = c < ' ' || c > '~' || strings.ContainsRune(`"\<>&`, rune(c))
@@ -118,10 +119,15 @@ var escapedBytes = func() (table [256]bool) {
 }()
 
 func mayBeEscaped(s string) bool {
-	for i := range len(s) {
-		if escapedBytes[s[i]] {
+	for i := 0; i < len(s); i++ {
+		if !escapedBytes[s[i]] {
+			continue
+		}
+		r, size := utf8.DecodeRuneInString(s[i:])
+		if size == 1 || r == '\u2028' || r == '\u2029' {
 			return true
 		}
+		i += size - 1
 	}
 	return false
 }

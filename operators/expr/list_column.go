@@ -117,12 +117,19 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 	if mode == Columns {
 		lists, byRow = e.attemptColumns(sel)
 	}
+	direct := s.kind == kList && s.elem.kind == e.p.shape.elem.kind && !s.elem.kind.nested() && s.elem.kind != kAny
 	for _, i := range e.rows(sel) {
 		pad(int(i))
+		marked := len(byRow) > 0 && byRow[0] == i
+		if direct && !marked && w.copyScalars(&lists, i) {
+			if w.left < 0 {
+				return nil, errTooMuchText
+			}
+			continue
+		}
 		e.beginRow()
 		var v value
 		var fault *Fault
-		marked := len(byRow) > 0 && byRow[0] == i
 		if marked {
 			byRow = byRow[1:]
 		} else {
@@ -146,6 +153,51 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 	}
 	pad(e.n)
 	return w.column.Array(), nil
+}
+
+// copyScalars appends row i of lists, whose elements are scalars of the column's type. It returns false to leave
+// the row to write.
+func (w *listWriter) copyScalars(lists *vec, i int32) bool {
+	if lists.isNull(i) {
+		return false
+	}
+	j, end := lists.bounds(i)
+	if end-j > MaxSteps {
+		return false
+	}
+	elems, to := &lists.parts.of[0], w.column.Elems[0]
+	w.left -= 8 * int(1+end-j)
+	if elems.text != nil && elems.nulls == nil && elems.mask != 0 {
+		data, off := to.Data, to.Off
+		for _, s := range elems.text[j:end] {
+			if w.left -= len(s); w.left < 0 {
+				return true
+			}
+			data = append(data, s...)
+			off = append(off, int32(len(data)))
+		}
+		to.Data, to.Off = data, off
+		to.SetLen(len(off) - 1)
+		j = end
+	}
+	for ; j < end && w.left >= 0; j++ {
+		switch {
+		case elems.nullAt(j):
+			to.AppendNull()
+		case elems.ints != nil:
+			to.AppendInt64(elems.ints[j&elems.mask])
+		case elems.floats != nil:
+			to.AppendFloat64(elems.floats[j&elems.mask])
+		case elems.tri != nil:
+			to.AppendBool(elems.tri[j&elems.mask] == triTrue)
+		default:
+			s := elems.str(j)
+			w.left -= len(s)
+			to.AppendString(s)
+		}
+	}
+	w.column.AppendList()
+	return true
 }
 
 // write appends a tagged value to a column. s is the column's shape.

@@ -22,20 +22,18 @@ func diagnosed(kind diagnosis.Kind, fact, rest string) error {
 
 // failedIn returns the error whose message begins with the name of a built-in function.
 func failedIn(function, format string, args ...any) error {
-	return failedWith(function, fmt.Sprintf(format, args...))
-}
-
-func failedWith(function, fact string) error {
+	fact := fmt.Sprintf(format, args...)
 	return diagnosis.With(&diagnosedError{}, diagnosis.Diagnosis{Kind: diagnosis.FailedFunction, Name: function, Fact: fact})
 }
 
-// failedOnText is failedIn for a message that begins with a quoted text. It is quick, since under try most rows may fail.
-func failedOnText(function, s, rest string) error {
-	if s = clip(s, 40); mayBeEscaped(s) {
-		return failedIn(function, "%q %s", s, rest)
-	}
-	return failedWith(function, `"`+s+`" `+rest)
-}
+// textError is failedIn for a message that begins with a quoted text. It words the message only on demand, since under try
+// most rows may fail. The text is borrowed, so the error must become a Fault within the Eval's call.
+type textError struct{ function, text, rest string }
+
+func failedOnText(function, s, rest string) error { return &textError{function, s, rest} }
+
+func (e *textError) Error() string { return e.Unwrap().Error() }
+func (e *textError) Unwrap() error { return failedIn(e.function, "%q %s", clip(e.text, 40), e.rest) }
 
 func (e *diagnosedError) Error() string {
 	d := diagnosis.Of(e)
