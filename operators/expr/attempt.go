@@ -20,9 +20,11 @@ type attempt struct {
 	attempting bool
 	abandoned  bool
 
-	bound  int // no row has taken more steps or built more elements than this
-	fanout int // no row has more elements in the closures that are running
-	cells  int // against maxCells
+	bound           int // no row has taken more steps or built more elements than this, besides those of chargeOwn
+	mostOwn, allOwn int // the maximum and the sum of the steps of chargeOwn
+	depth           int // the number of closures that are running
+	fanout          int // no row has more elements in the closures that are running
+	cells           int // against maxCells
 }
 
 // vectorized reports whether a tree has a column program.
@@ -53,8 +55,19 @@ func vectorized(n node) bool {
 func (a *attempt) charge(steps, cells int) bool {
 	a.bound += min(steps, MaxSteps/a.fanout+1) * a.fanout
 	a.cells += min(cells, maxCells+1)
-	a.abandoned = a.abandoned || a.bound > MaxSteps || a.cells > maxCells
+	a.abandoned = a.abandoned || a.bound+a.mostOwn > MaxSteps || a.bound+a.allOwn > maxBuilt || a.cells > maxCells
 	return !a.abandoned
+}
+
+// chargeOwn is charge for one pass of an array function over its elements; call it at most once for each function.
+// Outside closures each function has its own steps, so a chain of them can work on lists as long as one of them can.
+func (a *attempt) chargeOwn(steps, cells int) bool {
+	if a.depth > 0 {
+		return a.charge(steps, cells)
+	}
+	a.mostOwn = max(a.mostOwn, steps)
+	a.allOwn += steps
+	return a.charge(0, cells)
 }
 
 // attemptColumns runs the column program of an expression over lists. It returns the values, and the

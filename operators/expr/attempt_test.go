@@ -36,7 +36,8 @@ var listForms = map[string][]string{
 		`join(map(split(@s, ""), "aé本" contains # ? substr("ü1", indexOf("aé本", #), 1) : #), "")`, `join(map(split(@s, ""), string(int(#))), "")`},
 	"@d": {"sum(INTS, <i @d>)"},
 	"any": {"@b", "@b", "@i", "@f", "@m", "@s", "@d", "OBJECTS", "INTS", "WORDS", "map(OBJECTS, .at)", "map(INTS, WORDS)",
-		"map(OBJECTS, let y = <o @i> + 1; {a: y, b: {c: <o @b>, d: .tags}})"},
+		"map(OBJECTS, let y = <o @i> + 1; {a: y, b: {c: <o @b>, d: .tags}})",
+		"[{b: @i, a: @s}]", "(@b ? nil : [@b ? nil : {z: @f, m: @m, ok: @b}])", "map(filter(OBJECTS, <o @b>), .at)", `sortBy(OBJECTS, <o @i>, "desc")`},
 }
 
 var (
@@ -119,5 +120,26 @@ func TestAttemptKeepsLimits(t *testing.T) {
 		if !strings.Contains(got[0], want) || strings.HasPrefix(got[1], "!") {
 			t.Errorf("%s: %.100q and %q, want %q", text, got[0], got[1], want)
 		}
+	}
+}
+
+// Each function of a chain has its own steps, also on columns. Those in one closure share theirs, and all share what they build.
+func TestAttemptCountsStepsByFunction(t *testing.T) {
+	b := table(t, []string{`  a [int64]  [` + strings.Repeat("1,", 59999) + `2]  [1]`})
+	for text, abandons := range map[string]bool{
+		`count(map(filter(sortBy(a, -#), # > 0), # + 1), # > 0)`:                     false,
+		`count([1], count(a, # > 0) == count(a, # > 1))`:                             true,
+		"len(" + strings.Repeat("map(", 17) + "a" + strings.Repeat(", #)", 17) + ")": true,
+	} {
+		p, err := Compile(text, b.Schema, Options{})
+		if err != nil || p.Mode() != Columns {
+			t.Fatalf("%s: %v, or not on columns", text, err)
+		}
+		e := p.New()
+		got := results(t, p, e, b, Columns)
+		if e.abandoned != abandons || strings.HasPrefix(got[0], "!") != abandons {
+			t.Errorf("%s: %.100q, abandoned: %v, want %v", text, got[0], e.abandoned, abandons)
+		}
+		checkModes(t, p, e, b)
 	}
 }

@@ -53,7 +53,7 @@ func (n *closureCall) columns(e *Eval, sel []int32) vec {
 		from, to := list.bounds(i)
 		total, longest = min(total+int(to-from), maxCells), max(longest, int(to-from))
 	}
-	if !e.charge(longest, min(total, maxCells/(2+len(n.inputs))+1)*(2+len(n.inputs))) {
+	if !e.chargeOwn(longest, min(total, maxCells/(2+len(n.inputs))+1)*(2+len(n.inputs))) {
 		f.rows = f.rows[:0]
 		total = 0
 		longest = 1
@@ -61,6 +61,7 @@ func (n *closureCall) columns(e *Eval, sel []int32) vec {
 	text, maxText := len(e.arena), e.maxText
 	e.maxText = min(maxText, text+MaxSteps*bytesPerStep)
 	f.total = total
+	e.depth++
 	if n.acc != nil {
 		n.accumulate(e, &list, f, longest)
 	} else {
@@ -68,6 +69,7 @@ func (n *closureCall) columns(e *Eval, sel []int32) vec {
 		n.evaluate(e, &list, f)
 		e.fanout /= longest
 	}
+	e.depth--
 	e.maxText = maxText
 	e.bound += max(0, len(e.arena)-text) / bytesPerStep
 	e.charge(0, 0)
@@ -168,9 +170,14 @@ func filterColumns(e *Eval, n *closureCall, f *flatLists) vec {
 		}
 		f.to[i] = count
 	}
+	return e.takeElements(n, f, kept[:count])
+}
+
+// takeElements returns the lists with the bounds of f in a selection of its elements.
+func (e *Eval) takeElements(n *closureCall, f *flatLists, at []int32) vec {
 	rows := e.n
-	e.n = int(count)
-	elems := e.hold(e.take(&f.elems, n.elem.kind, kept, nil))
+	e.n = len(at)
+	elems := e.hold(e.take(&f.elems, n.elem.kind, at, nil))
 	e.n = rows
 	return listVec(f.from, f.to, elems)
 }

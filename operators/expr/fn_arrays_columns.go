@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"strings"
@@ -116,20 +117,30 @@ func sortByColumns(descending bool) reducer {
 	return func(e *Eval, n *closureCall, f *flatLists) vec {
 		keyKind := argumentShape(n.body).kind
 		var a, b value
-		return e.pickLists(&f.elems, n.elem.kind, f.rows, f.rows, func(at []int32, i int32) []int32 {
-			start := len(at)
-			at = appendRange(at, f.from[i], f.to[i])
-			slices.SortStableFunc(at[start:], func(x, y int32) int {
-				f.values.taggedAt(&a, keyKind, x)
-				f.values.taggedAt(&b, keyKind, y)
+		keys, at := &f.values, appendRange(e.positions(f.total)[:0], 0, int32(f.total))
+		for _, i := range f.rows {
+			list := at[f.from[i]:f.to[i]]
+			if keyKind.lane() == laneInt && !slices.ContainsFunc(list, keys.isNull) {
+				slices.SortFunc(list, func(x, y int32) int {
+					order := cmp.Compare(keys.ints[x&keys.mask], keys.ints[y&keys.mask])
+					if descending {
+						order = -order
+					}
+					return cmp.Or(order, int(x-y))
+				})
+				continue
+			}
+			slices.SortStableFunc(list, func(x, y int32) int {
+				keys.taggedAt(&a, keyKind, x)
+				keys.taggedAt(&b, keyKind, y)
 				c, err := e.compareKeys(&a, &b, descending)
 				if err != nil {
 					e.mark(i)
 				}
 				return c
 			})
-			return at
-		})
+		}
+		return e.takeElements(n, f, at)
 	}
 }
 

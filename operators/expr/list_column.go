@@ -92,6 +92,7 @@ func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, er
 
 // listWriter builds the column of an expression whose values are lists.
 type listWriter struct {
+	member value // scratch
 	column columnar.Buffer
 	memory *rowMemory
 	json   []byte // scratch
@@ -118,10 +119,11 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 		lists, byRow = e.attemptColumns(sel)
 	}
 	direct := s.kind == kList && s.elem.kind == e.p.shape.elem.kind && !s.elem.kind.nested() && s.elem.kind != kAny
+	flat := hasFlatObjects(s, e.p.shape)
 	for _, i := range e.rows(sel) {
 		pad(int(i))
 		marked := len(byRow) > 0 && byRow[0] == i
-		if direct && !marked && w.copyScalars(&lists, i) {
+		if !marked && (direct && w.copyScalars(&lists, i) || flat && w.writeOnlyObject(&lists, e.p.shape.elem, i)) {
 			if w.left < 0 {
 				return nil, errTooMuchText
 			}
@@ -265,4 +267,38 @@ func (w *listWriter) writeObject(columns []*columnar.Buffer, s *shape, v *value)
 		}
 	}
 	return nil
+}
+
+// hasFlatObjects reports whether two shapes are lists of the same objects, whose members are plain scalars.
+func hasFlatObjects(a, b *shape) bool {
+	isList := func(s *shape) bool { return s.kind == kList && s.elem.hasColumns() }
+	return isList(a) && isList(b) && slices.EqualFunc(a.elem.fields, b.elem.fields, func(x, y field) bool {
+		return x.name == y.name && x.place == y.place && x.kind == y.kind && !x.kind.nested() && x.kind != kAny && x.kind != kJSON
+	})
+}
+
+// writeOnlyObject writes row i of lists straight from its columns, if it has exactly one object, as the argument of an
+// aggregate has. The object's members are plain scalars. It reports whether it has written the row, or exceeded w.left.
+func (w *listWriter) writeOnlyObject(lists *vec, s *shape, i int32) bool {
+	if lists.nullAt(i) {
+		return false
+	}
+	objects := &lists.parts.of[0]
+	at, end := lists.bounds(i)
+	if end != at+1 || objects.nullAt(at) {
+		return false
+	}
+	if objects.parts.rows != nil {
+		at = objects.parts.rows[at]
+	}
+	w.left -= 8
+	for k := range s.fields {
+		f := &s.fields[k]
+		objects.parts.of[f.place].taggedAt(&w.member, f.kind, at)
+		if w.write(w.column.Elems[f.column], f.shape, &w.member) != nil { // the kinds agree, so only w.left can fail it
+			return true
+		}
+	}
+	w.column.AppendList()
+	return true
 }

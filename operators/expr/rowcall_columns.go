@@ -53,7 +53,7 @@ func (n *rowCall) scalarsByRow(e *Eval, args []vec, sel []int32, quick func(i in
 			}
 			most = max(most, e.steps)
 		}
-		e.charge(most, 0)
+		e.chargeOwn(most, 0)
 		rows = rest
 	}
 	n.eachRow(e, args, rows, func(i int32, v value) { e.set(&out, i, v) })
