@@ -47,9 +47,12 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 	c.values.of(p, arg)
 	pos := p.Batch.Pos
 	origins := pos.Origins()
+	if c.first != nil {
+		c.first.findBeaten(p, arg, &c.values)
+	}
 	for j, s := range p.Slots {
 		row := p.Rows[j]
-		if arg.IsNull(int(row)) {
+		if arg.IsNull(int(row)) || c.first != nil && c.first.beaten[j] {
 			continue
 		}
 		offset := uint64(0)

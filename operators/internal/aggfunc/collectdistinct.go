@@ -42,7 +42,7 @@ const minSetRoom = 64
 func (c *collectedSet) Add(p *Input, arg arrow.Array) error {
 	c.values.of(p, arg)
 	for j, row := range p.Rows {
-		if arg.IsNull(int(row)) {
+		if arg.IsNull(int(row)) || c.values.earlier(p, arg, j) >= 0 {
 			continue
 		}
 		if err := c.add(p.Table, p.Slots[j], c.values.value(row)); err != nil {

@@ -49,7 +49,6 @@ type Distinct struct {
 	from     []int32          // by key: its index in Input.Rows or in groups
 	groups   statekey.Builder // of merged elements
 	group    []byte
-	recent   [1024]int32 // by hash of group and value: an index in Input.Rows, possibly of an earlier input
 	fresh    []int32
 }
 
@@ -62,7 +61,7 @@ func (d *Distinct) Add(p *Input, arg arrow.Array) error {
 	d.Reset()
 	nulls := arg.NullN() > 0
 	for j, row := range p.Rows {
-		if (!nulls || arg.IsValid(int(row))) && !d.repeats(p, arg, j) {
+		if (!nulls || arg.IsValid(int(row))) && d.values.earlier(p, arg, j) < 0 {
 			d.Stage(p, j, d.values.Key(row))
 		}
 	}
@@ -79,20 +78,6 @@ func (d *Distinct) AddElements(p *Input, elements []Element) error {
 		d.Stage(p, e.Row, e.Value)
 	}
 	return d.upsert(&p.Groups, p.Slots)
-}
-
-// repeats reports whether an earlier row of p is known to have the group and value of the j-th. Frequent
-// values are thus looked up once per batch.
-func (d *Distinct) repeats(p *Input, arg arrow.Array, j int) bool {
-	row, hashes := p.Rows[j], d.values.Hash
-	entry := &d.recent[(hashes[row]+p.Keys.Hash[row])%uint64(len(d.recent))]
-	if k := int(*entry); k < j && p.Slots[k] == p.Slots[j] {
-		if other := p.Rows[k]; hashes[other] == hashes[row] && arg.IsValid(int(other)) && bytes.Equal(d.values.Key(other), d.values.Key(row)) {
-			return true
-		}
-	}
-	*entry = int32(j)
-	return false
 }
 
 // upsert inserts the staged elements and counts the new ones in their groups.

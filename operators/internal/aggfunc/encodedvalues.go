@@ -1,6 +1,8 @@
 package aggfunc
 
 import (
+	"bytes"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -22,6 +24,7 @@ type encodedValues struct {
 	cols     [1]arrow.Array
 	rows     []int32
 	selected columnar.Batch
+	recent   []int32 // by hash of group and value: an index in Input.Rows, possibly of an earlier input
 }
 
 // of makes the values of p.Rows available.
@@ -64,10 +67,33 @@ func (v *encodedValues) ofObjects(boxes *array.List) {
 }
 
 // value is Key for an argument that may be boxed.
-func (v *encodedValues) value(row int32) []byte {
+func (v *encodedValues) value(row int32) []byte { return v.Key(v.index(row)) }
+
+// index returns where the keys have the value of a row.
+func (v *encodedValues) index(row int32) int32 {
 	if v.boxed {
 		element, _ := v.boxes.ValueOffsets(int(row))
-		row = int32(element)
+		return int32(element)
 	}
-	return v.Key(row)
+	return row
+}
+
+// recentValues is the number of pairs of a group and a value that earlier can remember.
+const recentValues = 4096
+
+// earlier returns the index of an earlier row of p with the group and value of the j-th, or -1 if it knows none. A set
+// thus handles its frequent values once per batch. The j-th value must not be null.
+func (v *encodedValues) earlier(p *Input, arg arrow.Array, j int) int {
+	if v.recent == nil {
+		v.recent = make([]int32, recentValues)
+	}
+	own := v.index(p.Rows[j])
+	entry := &v.recent[(v.Hash[own]+uint64(p.Slots[j])*0x9e3779b97f4a7c15>>32)%recentValues]
+	if k := int(*entry); k < j && p.Slots[k] == p.Slots[j] && arg.IsValid(int(p.Rows[k])) {
+		if other := v.index(p.Rows[k]); v.Hash[other] == v.Hash[own] && bytes.Equal(v.Key(other), v.Key(own)) {
+			return k
+		}
+	}
+	*entry = int32(j)
+	return -1
 }

@@ -104,12 +104,7 @@ func (c *listedPercentile) Emit(t *statestore.Table, slots []statestore.Slot, ou
 			fail(j, errManyValues)
 			continue
 		}
-		list := c.list.words(t, s)
-		c.sorted = c.sorted[:0]
-		for i := range list.len() {
-			c.sorted = append(c.sorted, list.at(i))
-		}
-		c.emitSelected(c.sorted, out)
+		c.emitListed(c.list.words(t, s), out)
 	}
 }
 

@@ -104,11 +104,12 @@ type excerpted struct {
 	header  int         // the bytes before each value in the whole list of a stream
 	ofTable bool
 	groups  []statestore.Changed
+	repeats []uint64 // by index in Input.Rows: how many later rows are counted with it
 }
 
 // A picker derives an excerpt from the changes of a multiset.
 type picker interface {
-	// change notes that the number of rows with a value has changed. Over a stream it rises by one.
+	// change notes that the number of rows with a value has changed. Over a stream it only rises.
 	change(g *Groups, group statestore.Slot, value []byte, was, is int64) error
 	// settle completes the excerpts of the groups that have changed in an epoch.
 	settle(g *Groups, groups []statestore.Slot) error
@@ -155,6 +156,7 @@ func (k *excerpted) pick(t *statestore.Table, s statestore.Slot, value []byte) e
 }
 
 func (k *excerpted) Add(p *Input, arg arrow.Array) error {
+	k.repeats = append(k.repeats[:0], make([]uint64, len(p.Rows))...)
 	for j := 0; j < len(p.Slots) && !k.ofTable; j++ {
 		if k.words(p.Table, p.Slots[j])[excerptAdopted] == 0 {
 			if err := k.adoptList(p, j); err != nil {
@@ -164,10 +166,18 @@ func (k *excerpted) Add(p *Input, arg arrow.Array) error {
 	}
 	k.list.values.of(p, arg)
 	k.Reset()
+	_, isMode := k.picker.(*modePicker) // only there do values repeat enough to pay for the search
 	for j, row := range p.Rows {
-		if arg.IsValid(int(row)) && (k.ofTable || !k.isWhole(p.Table, p.Slots[j])) {
-			k.Stage(p, j, k.list.values.value(row))
+		if arg.IsNull(int(row)) || !k.ofTable && k.isWhole(p.Table, p.Slots[j]) {
+			continue
 		}
+		if isMode {
+			if first := k.list.values.earlier(p, arg, j); first >= 0 {
+				k.repeats[first]++
+				continue
+			}
+		}
+		k.Stage(p, j, k.list.values.value(row))
 	}
 	if k.ofTable {
 		return k.Apply(p)
@@ -194,11 +204,16 @@ func (k *excerpted) adoptList(p *Input, j int) error {
 // countStaged adds the staged values of a stream.
 func (k *excerpted) countStaged(p *Input) error {
 	slots, err := k.find(&p.Groups)
+	_, isSum := k.picker.(*sumPicker)
 	for i := 0; i < len(slots) && err == nil; i++ {
 		j, rows := k.from[i], &p.Elements[k.location.Element].Words()[slots[i]]
-		*rows++
+		was := *rows
+		*rows += 1 + k.repeats[j]
+		if isSum && was > 0 {
+			continue
+		}
 		value := k.keys.Key(int32(i))[len(p.Keys.Key(p.Rows[j])):]
-		err = k.picker.change(&p.Groups, p.Slots[j], value, int64(*rows-1), int64(*rows))
+		err = k.picker.change(&p.Groups, p.Slots[j], value, int64(was), int64(*rows))
 	}
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
@@ -59,6 +61,9 @@ func (o memberOrder) rank(dst, object []byte, _ int64) []byte {
 
 // appendDirected appends an encoded value, inverted if desc is set.
 func appendDirected(dst, value []byte, desc bool) []byte {
+	if desc && len(value) == 8 {
+		return binary.BigEndian.AppendUint64(dst, ^binary.BigEndian.Uint64(value))
+	}
 	dst = append(dst, value...)
 	for i := len(dst) - len(value); desc && i < len(dst); i++ {
 		dst[i] = ^dst[i]
@@ -83,6 +88,38 @@ type firstEntry struct {
 	order      memberOrder
 	entry      []byte // the first so far
 	best, rank []byte
+
+	beaten  []bool      // by index in Input.Rows
+	leaders [256]leader // by a hash of the group's slot
+}
+
+// A leader is the row of an input that has the least rank in its group so far.
+type leader struct {
+	row  int // its index in Input.Rows
+	rank []byte
+}
+
+// findBeaten marks rows of p that are known to rank after another row of their group, so that they need not touch state.
+func (f *firstEntry) findBeaten(p *Input, arg arrow.Array, values *encodedValues) {
+	f.beaten = append(f.beaten[:0], make([]bool, len(p.Rows))...)
+	var led [len(f.leaders)]bool
+	for j, s := range p.Slots {
+		if arg.IsNull(int(p.Rows[j])) {
+			continue
+		}
+		f.rank = f.order.rank(f.rank[:0], values.value(p.Rows[j]), 0)
+		at := uint32(s) * 0x9e3779b9 >> 24
+		l := &f.leaders[at]
+		if led[at] && p.Slots[l.row] == s {
+			order := bytes.Compare(f.rank, l.rank)
+			f.beaten[j], f.beaten[l.row] = order > 0, order < 0
+			if order > 0 {
+				continue
+			}
+		}
+		led[at], l.row = true, j
+		l.rank, f.rank = f.rank, l.rank
+	}
 }
 
 // keepFirst replaces a group's entries with the first of them and of the added ones.

@@ -95,7 +95,7 @@ func (k *finalPercentile) emitOne(g *Groups, s statestore.Slot, out *columnar.Bu
 		}
 	})
 	k.of.sorted = all
-	k.of.emitSelected(all, out)
+	k.of.emitSelected(all, 0, n, out)
 	return err
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// wordList is a group's list of words, stored in a blob that grows by doubling. Its length
+// wordList is a group's list of words, stored in a blob with spare room. Its length
 // is a word of the group's row.
 type wordList struct {
 	used uint32 // index of the word
@@ -17,6 +17,9 @@ type wordList struct {
 
 // minListWords is a list's initial capacity.
 const minListWords = 4
+
+// maxDoubledWords is the length up to which a list's capacity doubles.
+const maxDoubledWords = 4096
 
 // maxListed is a list's greatest length, about what the largest blob holds.
 const maxListed = 2_000_000
@@ -33,13 +36,23 @@ func (l wordList) resize(t *statestore.Table, s statestore.Slot, words int) (pac
 	if have := len(t.Blob(s, l.blob)); 8*words <= have {
 		b, err = t.MutBlob(s, l.blob)
 	} else {
-		b, err = t.GrowBlob(s, l.blob, 8*max(minListWords, min(1<<bits.Len(uint(words-1)), maxListed)))
+		b, err = t.GrowBlob(s, l.blob, 8*capacityFor(words))
 	}
 	if err != nil {
 		return nil, err
 	}
 	t.Words()[s+l.used] = uint64(words)
 	return b[:8*words], nil
+}
+
+// capacityFor returns the capacity of a list that has outgrown its blob. An epoch that changes a blob copies and logs all
+// of it, so a long list gets little spare room.
+func capacityFor(words int) int {
+	step := 1 << bits.Len(uint(words-1))
+	if words > maxDoubledWords {
+		step /= 8
+	}
+	return max(minListWords, min((words+step-1)/step*step, maxListed))
 }
 
 // add appends a word.
