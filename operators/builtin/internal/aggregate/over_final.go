@@ -67,6 +67,9 @@ func (f *finalOver) Process(_ int, b *columnar.Batch, out operators.Output) erro
 		n := 0
 		for ; n < len(sel) && len(f.data) < roundBytes; n++ {
 			values := f.values.Key(sel[n])
+			if cap(f.data)-len(f.data) < 4+len(values) {
+				f.data = slices.Grow(f.data, len(f.data)) // append would add only a quarter
+			}
 			f.data = append(binary.BigEndian.AppendUint32(f.data, uint32(len(values))), values...)
 			f.keys.Add(b.Keys.Partition[sel[n]], b.Keys.Key(sel[n]), f.key)
 		}

@@ -164,6 +164,11 @@ func (r *overResults) moveTo(frame rowSpan) error {
 const liftedRows = 256
 
 func (r *overResults) enterUpTo(end int32) error {
+	if r.plan.anyOrder && len(r.trail.trackers) == 0 { // every frame has all rows of a partition, or none
+		from := r.entered
+		r.entered = max(from, end)
+		return r.trail.enterTogether(r.all[from:r.entered])
+	}
 	for t := &r.trail; r.entered < end; r.entered++ {
 		j := r.entered % liftedRows
 		if j == 0 {

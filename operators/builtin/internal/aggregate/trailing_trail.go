@@ -334,6 +334,34 @@ func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at 
 	return err
 }
 
+// enterTogether adds consecutive rows of the batch as one row, with the event time of the last. They must have one key,
+// and leave its window together. The trail must have no trackers.
+func (t *trail) enterTogether(rows []int32) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	state, err := t.states.allocOne()
+	for i := 0; i < len(rows) && err == nil; i += liftedRows {
+		some := rows[i:min(i+liftedRows, len(rows))]
+		t.lifted = t.lifted[:0]
+		for range some {
+			t.lifted = append(t.lifted, state)
+		}
+		err = t.states.add(&t.batch, some, t.values, t.lifted)
+	}
+	if err == nil {
+		err = t.keys.Upsert((*statestore.Keys)(t.batch.Keys), rows[:1], t.slot[:])
+	}
+	if err != nil {
+		return err
+	}
+	t.slots = append(t.slots[:0], t.slot[0])
+	if err := t.enter(t.slots[0], 0, nil, t.batch.EventTime[rows[len(rows)-1]], state); err != nil {
+		return err
+	}
+	return t.releaseLast(t.slots[0])
+}
+
 // releaseLast frees the partial of a key's last row. A row's own partial is needed only if the window can lose some of
 // its rows and keep others.
 func (t *trail) releaseLast(key statestore.Slot) error {

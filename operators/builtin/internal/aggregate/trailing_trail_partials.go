@@ -102,13 +102,18 @@ func (s *partials) lift(b *columnar.Batch, rows []int32, values []arrow.Array, d
 	if err != nil {
 		return dst, err
 	}
+	return dst, s.add(b, rows, values, dst)
+}
+
+// add adds rows of a batch, each to its partial in slots.
+func (s *partials) add(b *columnar.Batch, rows []int32, values []arrow.Array, slots []statestore.Slot) error {
 	p := &s.part
 	p.Table = s.table
 	p.Batch = b
 	p.Keys = b.Keys
 	p.Rows = rows
-	p.Slots = dst
-	return dst, s.compute.addTo(s.accs, p, values)
+	p.Slots = slots
+	return s.compute.addTo(s.accs, p, values)
 }
 
 // copyOf returns a copy of a partial.
