@@ -57,7 +57,7 @@ func (h *sqlHost) options() sql.Options {
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
 		o.Now, o.Client = q.prompt.Now, q.prompt.Client
-		o.DayFirst = q.prompt.DayFirst
+		o.DayFirst, o.SkipErrors = q.prompt.DayFirst, q.prompt.SkipErrors
 		return o
 	}
 	setting := func(name string) translate.Text {

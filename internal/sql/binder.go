@@ -25,6 +25,7 @@ type binder struct {
 	// A file at the prompt cannot declare a key, yet queries group by its ID and select its other columns. presumedKeys has
 	// that ID for each column. It is nil for a query that keeps running, which must be refused before it starts.
 	presumedKeys map[int]int
+	skipsErrors  bool // see Options.SkipErrors
 }
 
 func (b *binder) newColumn() int {

@@ -181,6 +181,9 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 		return b.checkUnproven(g, groupBy(input, keys))
 	}
 
+	if b.skipsErrors {
+		input = b.computeOnce(input, keys, calls)
+	}
 	source := b.share(input)
 	groups := each(g.sets, func(set columns) *group { return groupBy(b.read(source), keys.only(set)) })
 	plans := each(groups, func(g *group) node { return g })
@@ -204,6 +207,22 @@ func (b *binder) planGrouping(g *grouping, input node, partition []*expr) node {
 	}
 	ids := each(slices.Concat(keys, calls, g.flags.list), func(d definition) int { return d.id })
 	return b.union(g.at, branches, ids)
+}
+
+// computeOnce computes the keys and arguments of all grouping sets ahead of them, and makes the definitions read those
+// columns. So a row that fails is missing from every set, also from one without the failing key, and is reported once.
+func (b *binder) computeOnce(input node, keys, calls definitions) node {
+	var values collector
+	computed := b.extract(&values, func(x *expr) bool { return !isConstant(x) && x.Kind != syntax.Row })
+	for i, key := range keys {
+		keys[i].value = computed(key.value)
+	}
+	for i, d := range calls {
+		if d.value.Filter == nil { // otherwise the argument must not fail for the other rows
+			calls[i].value = mapOperands(d.value, computed)
+		}
+	}
+	return b.compute(input, values.list)
 }
 
 // checkUnproven fails the groups that the unproven keys have divided.

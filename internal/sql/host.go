@@ -91,6 +91,8 @@ type Options struct {
 	Client bool
 	// DayFirst is translate.Env.DayFirst.
 	DayFirst bool
+	// SkipErrors is set for a prompt that goes on without the rows that fail.
+	SkipErrors bool
 }
 
 // Legacy selects the lowerings of earlier releases.

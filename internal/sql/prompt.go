@@ -10,10 +10,11 @@ import (
 type Prompt struct {
 	Statement *syntax.Statement
 	// Inputs has what each input reads, as in from. Any other input is looked up by its name.
-	Inputs   map[*syntax.Source]string
-	Now      time.Time // see Options
-	Client   bool      // see Options
-	DayFirst bool      // see Options
+	Inputs     map[*syntax.Source]string
+	Now        time.Time // see Options
+	Client     bool      // see Options
+	DayFirst   bool      // see Options
+	SkipErrors bool      // see Options
 
 	Result *Result // set once the query is lowered
 }

@@ -24,6 +24,9 @@ type subtotal struct {
 func (b *binder) hasSubtotals(calls definitions) bool {
 	ends := b.presumedKeys != nil
 	return ends && len(calls) <= maxValueKeepers && !slices.ContainsFunc(calls.values(), func(x *expr) bool {
+		if x.Text == "sum" && b.skipsErrors { // the rows of a group whose sum overflows would be missing from the subtotals
+			return true
+		}
 		return combinedBy[x.Text] == "" || x.Distinct || funcnames.IsOwn(x.Text) || funcnames.IsOwn(combinedBy[x.Text])
 	})
 }

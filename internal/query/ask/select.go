@@ -72,7 +72,7 @@ func (p *Plan) buildSelect() (err error) {
 		}
 		in.castNumerals()
 	}
-	prompt := &sql.Prompt{Statement: p.sql.tree, Inputs: s.reads, Now: s.now, Client: p.env.Session != nil}
+	prompt := &sql.Prompt{Statement: p.sql.tree, Inputs: s.reads, Now: s.now, Client: p.env.Session != nil, SkipErrors: p.q.SkipErrors}
 	prompt.DayFirst = prompt.Client && p.env.Session.DayFirst
 	if s.nested {
 		prompt.Statement = asSubquery(p.sql.tree)
