@@ -92,6 +92,9 @@ func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
 	if name == "decimal" && len(args) > 0 && args[0].info().exact != nil {
 		args[0] = c.exactly(args[0])
 	}
+	if name == "fromJSON" && len(args) == 1 && isWrittenArray(args[0]) {
+		return newApply(typ{kind: kJSON}, fn1[string, string](sameText), true, costCall, at.from, at.to, args[0]), nil
+	}
 	if name == "substr" && len(args) == 3 {
 		args[0] = startForSubstr(args)
 	}

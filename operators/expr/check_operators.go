@@ -329,7 +329,7 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 	case n.Operator == "%":
 		return c.remainder(l, r, at)
 	case n.Operator == "^" || n.Operator == "**":
-		return newApply(typ{kind: kFloat}, fn2[float64, float64, float64](power), false, costCall, at.from, at.to, c.as(kFloat, l), c.as(kFloat, r)), nil
+		return newApply(typ{kind: kFloat}, powerKernel{power}, false, costCall, at.from, at.to, c.as(kFloat, l), c.as(kFloat, r)), nil
 	case op == opDiv || lk != kInt || rk != kInt:
 		return newFloatArith(op, c.as(kFloat, l), c.as(kFloat, r), at.from, at.to), nil
 	}

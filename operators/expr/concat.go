@@ -67,7 +67,8 @@ func (n *concat) columns(e *Eval, sel []int32) vec {
 	rows := e.rows(sel)
 	texts := make([][]string, len(parts)) // of one element for a constant
 	for k := range parts {
-		if texts[k], _ = operand[string](e, &parts[k], rows); parts[k].mask == 0 {
+		texts[k], _ = operand[string](e, &parts[k], rows)
+		if parts[k].mask == 0 {
 			texts[k] = texts[k][:1]
 		}
 	}

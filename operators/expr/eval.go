@@ -58,6 +58,7 @@ type Eval struct {
 
 	kernels  map[*stateful]kernel
 	patterns regex.Cache
+	roots    []knownRoot // by row; see powerKernel
 
 	maxText int  // maxBatchText
 	tooMuch bool // the text of this call exceeds maxText

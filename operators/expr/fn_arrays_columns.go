@@ -235,7 +235,8 @@ func (n *closureCall) accumulate(e *Eval, list *vec, f *flatLists, longest int) 
 			at[i], rows[kept] = from+int32(index[0]), i
 			kept += b2i(at[i] < to)
 		}
-		if rows = rows[:kept]; kept == 0 {
+		rows = rows[:kept]
+		if kept == 0 {
 			break
 		}
 		e.vars[n.acc.slot] = acc

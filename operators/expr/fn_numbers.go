@@ -183,6 +183,35 @@ func power(a, b float64) (float64, error) {
 	return math.Pow(a, b), nil
 }
 
+// powerKernel is power. It remembers the last root of each row, since SQL's cbrt mentions one root three times.
+type powerKernel struct{ fn2[float64, float64, float64] }
+
+// knownRoot says that base ^ exponent is root.
+type knownRoot struct{ base, exponent, root float64 }
+
+func (k powerKernel) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
+	b := args[1].floats
+	if isRoot := args[1].mask == 0 && b[0] > 0 && b[0] < 0.5; !isRoot {
+		return k.fn2.columns(e, n, args, sel)
+	}
+	if len(e.roots) < e.n {
+		e.roots = make([]knownRoot, e.n+e.n/4)
+	}
+	out, rows, owned := n.prepare(e, args, sel)
+	for _, i := range rows {
+		a, known := args[0].floats[i&args[0].mask], &e.roots[i]
+		if known.base != a || known.exponent != b[0] {
+			root, _ := power(a, b[0])
+			*known = knownRoot{a, b[0], root}
+		}
+		out.floats[i] = known.root
+	}
+	if owned {
+		toPool(&e.sels, rows)
+	}
+	return out
+}
+
 // least and greatest are min and max of two cells; of floats, NaN wins.
 
 func least[T int64 | float64 | string](a, b T) (T, error)    { return min(a, b), nil }

@@ -80,6 +80,33 @@ func asJSONText(n node) (*jsonText, node) {
 	return nil, nil
 }
 
+// isWrittenArray reports whether n joins the JSON texts of typed scalars to an array, as SQL's jsonb_build_array does. That is valid JSON.
+func isWrittenArray(n node) bool {
+	joined, ok := n.(*concat)
+	if !ok || len(joined.parts) < 3 || len(joined.parts)%2 == 0 {
+		return false
+	}
+	for i, part := range joined.parts {
+		want := ","
+		switch {
+		case i%2 == 1:
+			t, x := asJSONText(part)
+			if t == nil || t.opening || argumentShape(x).kind == kAny || argumentShape(x).kind.nested() {
+				return false
+			}
+			continue
+		case i == 0:
+			want = "["
+		case i == len(joined.parts)-1:
+			want = "]"
+		}
+		if v, ok := constOf(part); !ok || v.s != want {
+			return false
+		}
+	}
+	return true
+}
+
 // stringOfNested types string(x) of a list or an object.
 func (c *checker) stringOfNested(x node, at span) node {
 	out := c.toJSON(x, kString, at, appendJSON)

@@ -1,13 +1,17 @@
 package expr
 
+import "slices"
+
 // collect returns the column whose row k is row at[k] of sources[which[k]], or null where at[k] is absent. All sources
 // are stored like s. Unlike take, it copies the elements of lists, which must end up in one column.
 func (e *Eval) collect(s *shape, sources []vec, which, at []int32) vec {
 	defer func(rows int) { e.n = rows }(e.n)
 	e.n = len(at)
-	for k, i := range at {
-		if i != absent && sources[which[k]].nullAt(i) {
-			at[k] = absent
+	if slices.ContainsFunc(sources, func(v vec) bool { return v.nulls != nil || v.tri != nil }) {
+		for k, i := range at {
+			if i != absent && sources[which[k]].nullAt(i) {
+				at[k] = absent
+			}
 		}
 	}
 	var out vec

@@ -3,6 +3,7 @@ package expr
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand"
 	"testing"
@@ -80,6 +81,33 @@ func TestListsOfScalarsEqualRows(t *testing.T) {
 		e := p.New()
 		for _, b := range batches {
 			checkModes(t, p, e, b)
+		}
+	}
+}
+
+// Each first form takes a shortcut, and the second hides it.
+func TestShortFormsEqualLongOnes(t *testing.T) {
+	batches := jsonBatches(t, newRand(t))
+	inside := func(x string) string { return "(let t = string([" + x + "]); substr(t, 1, len(t) - 2))" }
+	array := `"[" + ` + inside("sn") + ` + "," + ` + inside("fn") + ` + "," + ` + inside("mn") + ` + "," + ` + inside("yn") + ` + "," + ` + inside("atn")
+	for _, forms := range [][2]string{
+		{`try(fromJSON(` + array + ` + "]"))`, `try(fromJSON(string(` + array + ` + "]")))`},
+		{`try(fromJSON(` + array + ` + "}"))`, `try(fromJSON(string(` + array + ` + "}")))`},
+		{`fn ^ 0.25 + fn ^ 0.25 * g ^ 0.25 - g ^ 0.125`, `let x = 0.25 + 0 * len(s); fn ^ x + fn ^ x * g ^ x - g ^ (x / 2)`},
+	} {
+		short, err := Compile(forms[0], batches[0].Schema, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		long, err := Compile(forms[1], batches[0].Schema, Options{})
+		if err != nil || short.Type().String() != long.Type().String() {
+			t.Fatalf("%s: %v, or not of type %s", forms[1], err, short.Type())
+		}
+		e := short.New()
+		for _, b := range batches {
+			if got, want := results(t, short, e, b, Columns), results(t, long, long.New(), b, Rows); !maps.Equal(got, want) {
+				t.Fatalf("%s\n got %q\nwant %q", short.text, got, want)
+			}
 		}
 	}
 }
