@@ -93,6 +93,26 @@ func TestAKeptColumnIsDroppedByHand(t *testing.T) {
 	}, sqlTargets...)
 }
 
+// MariaDB has error codes of its own for some conversions, which suspended the table.
+func TestOldValuesThatTheNewTypeCannotHold(t *testing.T) {
+	eachCopy(t, func(c *copying) {
+		olds := []string{"float8 DEFAULT -1e300", "text DEFAULT 'x'", "text DEFAULT repeat('9', 99)", "numeric(38) DEFAULT 1e37", "timestamp DEFAULT '2026-01-02 03:04'"}
+		news := []string{"numeric(9, 2)", "smallint", "float4", "date", "time", "varchar(1)"}
+		each := func(statement string) {
+			for i, old := range olds {
+				for j, now := range news {
+					c.source.must(fmt.Sprintf(statement, fmt.Sprintf("t%d_%d", i, j), old, now))
+				}
+			}
+		}
+		each("CREATE TABLE %[1]s (id int PRIMARY KEY, v %[2]s); INSERT INTO %[1]s VALUES (1) -- %[3]s")
+		c.start()
+		c.awaitCurrent()
+		each("ALTER TABLE %[1]s ALTER v DROP DEFAULT, ALTER v TYPE %[3]s USING NULL")
+		c.awaitCurrent()
+	}, sqlTargets...)
+}
+
 func TestOddNamesInTheTarget(t *testing.T) {
 	eachCopy(t, func(c *copying) {
 		each := func(statements string) {

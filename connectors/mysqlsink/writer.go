@@ -30,6 +30,7 @@ var conflicts = []int{1062, 1586, 1216, 1217, 1451, 1452}
 // rowFaults lists the other errors that a row causes.
 var rowFaults = []int{
 	1048, 1118, 1264, 1265, 1292, 1365, 1367, 1406, 1416, 1525, 1690, 6136, 6138, // a value or row that does not fit
+	1916, 1917, 1918, // a value that MariaDB cannot convert
 	1300, 1366, 3854, 3988, // a character
 	3037, 3548, 3616, 3617, 3643, // a geometry
 	3140, 3141, 3151, 3156, 3157, 3751, 3752, 3903, 3904, 3907, // JSON, or an index on an expression
