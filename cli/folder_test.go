@@ -118,6 +118,25 @@ operators: {total: {from: in, aggregate: {by: [k], compute: {sum: "%[3]s"}}}}
 sinks: {shown: {from: total, stdout: "%[2]s ", format: csv}}`, name, label, expression)
 }
 
+// When a refused rename was undone, the refused pipeline started after all, and wrote every row again.
+func TestFolderTakesARefusedRenameBack(t *testing.T) {
+	t.Parallel()
+	addr := ownAddress(t)
+	named := func(name string) string {
+		return fmt.Sprintf("pipeline: %s\nsources: {in: {topic: in, schema: {n: int64}}}\nsinks: {out: {from: in, topic: out}}", name)
+	}
+	s := supervise(t, folderOf(t, "a.yaml", named("a"), "other.yaml", adding("other", "o", "sum(n)")), "", addr, "--listen", addr, "--data", t.TempDir())
+	s.produce("in", `{"n":1}`)
+	s.awaitStatus("a", func(o engine.Overview) bool { return o.Epoch > 0 })
+	millrace(t, "", "consume", "out", "-b", addr, "--follow", "-n", "1").want(t, 0)
+
+	s.reload("1 started, 0 replaced, 1 removed", "a.yaml", "-", "b.yaml", named("b"))
+	s.await("the refusal", func() bool { return strings.Contains(s.stderr.String(), "stays stopped until SIGHUP") })
+	s.reload("1 replaced", "b.yaml", named("a"))
+	s.produce("in", `{"n":2}`)
+	millrace(t, "", "consume", "out", "-b", addr, "--follow", "-n", "2").want(t, 0, `{"n":1}`+"\n"+`{"n":2}`)
+}
+
 func TestFolderReloads(t *testing.T) {
 	t.Parallel()
 	addr, data := ownAddress(t), t.TempDir()

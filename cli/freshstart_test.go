@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -31,32 +32,50 @@ sinks: {rows: {from: in, topic: rows}, table: {from: counts, topic: %[1]s-counts
 // A renamed pipeline wrote all rows to its topic again.
 func TestAFreshStartRefusesTheRowsOfAFormerName(t *testing.T) {
 	t.Parallel()
+	const row = `{"at":"2026-01-01T00:00:00Z"}` + "\n"
 	for _, timed := range []string{"", ", event_time: at"} {
 		addr, _ := server(t, t.TempDir())
-		const row = `{"at":"2026-01-01T00:00:00Z"}` + "\n"
-		first, second := file(t, "first.jsonl", row), file(t, "second.jsonl", row)
+		in := file(t, "in.jsonl", row)
 		text := func(pipeline, in string) string {
 			return fmt.Sprintf("{pipeline: %s, sources: {in: {file: %q, schema: {at: timestamp}%s}}, sinks: {rows: {from: in, topic: rows}}}", pipeline, in, timed)
 		}
 		run := func(path string, flags ...string) outcome {
 			return millrace(t, "", append([]string{"run", path, "-b", addr, "--admin-listen", "none"}, flags...)...)
 		}
-		p, renamed := file(t, "p.yaml", text("p", first)), file(t, "p.yaml", text("renamed", first))
+		p := file(t, "p.yaml", text("p", in))
+		renamed := file(t, "p.yaml", text("renamed", filepath.Join(filepath.Dir(in), "*.jsonl")))
 		run(p).want(t, 0, "1 row in")
-		run(renamed).want(t, 1, "topic rows has the results of pipeline p", "--drop-state rows")
-		run(file(t, "p.yaml", text("other_input", second))).want(t, 0, "1 row in")
+		run(renamed).want(t, 1, "topic rows has the results of pipeline p", "--drop-state rows", "millrace topic delete rows")
 
-		if err := os.WriteFile(filepath.Join(filepath.Dir(p), "beside.yaml"), []byte(text("beside", first)), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(filepath.Dir(p), "beside.yaml"), []byte(text("beside", in)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		run(filepath.Dir(p)).want(t, 0, "1 row in")
-
 		for _, name := range []string{"p", "beside"} {
 			millrace(t, "", "pipeline", "delete", name, "-b", addr, "--yes").want(t, 0)
 		}
-		run(renamed).want(t, 1, "topic rows has the results of pipeline beside")
+		run(renamed).want(t, 1, "topic rows has the results of pipeline beside", "would also remove the rows of pipeline p")
+		run(filepath.Dir(renamed)).want(t, 1, "p.yaml.allow", "--for-version")
 		run(renamed, "--drop-state", "rows").want(t, 0, "1 row in")
 	}
+}
+
+// Pipelines with their own topics share a target unasked. The many rows of one of them hid those of a former name.
+func TestAFreshStartTellsTenantsFromAFormerName(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	text := func(pipeline, topic string) string {
+		return file(t, "p.yaml", fmt.Sprintf("{pipeline: %s, sources: {in: {topic: %s, schema: {n: int64}}}, sinks: {rows: {from: in, topic: rows}}}", pipeline, topic))
+	}
+	millrace(t, "", "topic", "create", "rows", "-b", addr, "--partitions", "1").want(t, 0)
+	written := 0
+	for _, tenant := range []string{"ash", "elm"} {
+		millrace(t, strings.Repeat(`{"n":1}`+"\n", 200), "produce", tenant, "-b", addr).want(t, 0)
+		written += 200
+		start(t, "run", text(tenant, tenant), "-b", addr, "--admin-listen", "none")
+		millrace(t, "", "consume", "rows", "-b", addr, "--follow", "-n", fmt.Sprint(written)).want(t, 0)
+	}
+	millrace(t, "", "run", text("renamed", "ash"), "-b", addr, "--admin-listen", "none").want(t, 1, "has the results of pipeline ash")
 }
 
 // A renamed pipeline left the keys that its table no longer had in the table's topic.

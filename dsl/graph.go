@@ -83,8 +83,6 @@ type Node struct {
 	// Ports are the schemas of the other ports, by name: "errors" on sources
 	// and operators, "late" on operators, and what Op.Ports declares.
 	Ports map[string]*columnar.Schema
-	// Input tells what a source reads, as far as the verb and its main setting do without a secret: "file orders.csv".
-	Input string
 	// Record computes a source's trailing columns from record metadata; nil if it has none.
 	Record *Record
 	// LatePorts lists the ports for late rows, per input: "late" if all inputs have the same

@@ -64,10 +64,6 @@ func (r *reader) planSource(d *draft) {
 		return
 	}
 	d.Source, d.Schema = p, p.Schema
-	d.Input = d.Verb
-	if main := primaryField(s.Fields); main != nil && !main.Secret {
-		d.Input += " " + d.Config.Get(main.Name).Text
-	}
 	d.Ports = map[string]*columnar.Schema{errorsPort: ErrorSchema}
 	if d.hasManyTables() {
 		r.checkManyTables(d)

@@ -19,6 +19,8 @@ type Fault struct {
 	Problem, Fix string
 	// Outage is set if the external system did not answer, so that nothing is known about its setup.
 	Outage bool
+	// EarlierResults is set if a first start is refused for the rows that the sink's target has, or may have.
+	EarlierResults bool
 
 	passable bool // see connectors.PassableError
 }

@@ -40,7 +40,9 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 		case errors.Is(err, connectors.ErrTransient):
 			s.FreshStart.Unchecked = append(s.FreshStart.Unchecked, committed.ShapeOf(n).Target)
 		case err != nil:
-			faults = append(faults, faultsIn(s.Plan.Graph, n, err)[0])
+			fault := faultsIn(s.Plan.Graph, n, err)[0]
+			fault.EarlierResults = true
+			faults = append(faults, fault)
 		default:
 			refused, err := w.refuseResults(ctx, n, found)
 			if err != nil {
@@ -67,16 +69,16 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 // refuseResults returns the fault of a sink whose target has earlier results that it would repeat, or nil.
 func (w *groupMembership) refuseResults(ctx context.Context, n *dsl.Node, all []*connectors.EarlierResults) (*Fault, error) {
 	p := w.shard.Plan
-	resume := "to continue that run, use its --data or --brokers"
+	resume := "; if that run had another --data or --brokers, use those to continue it"
 	if p.TemporaryLog {
-		resume = "with --data DIR, later runs continue instead"
+		resume = "; with --data DIR, later runs continue instead"
 	}
 	for _, found := range all {
 		switch refusal, err := outbox.Refusal(ctx, p.Graph.Name, n, found, w.shard.MayRepeat); {
 		case err != nil:
 			return nil, err
 		case refusal != nil:
-			return &Fault{Node: n, Problem: p.Graph.Hide(refusal.Problem), Fix: p.Graph.Hide(refusal.Fix + "; " + resume)}, nil
+			return &Fault{Node: n, Problem: p.Graph.Hide(refusal.Problem), Fix: p.Graph.Hide(refusal.Fix + resume), EarlierResults: true}, nil
 		}
 	}
 	return nil, nil
@@ -88,7 +90,7 @@ func (p *Pipeline) mayRepeat(ctx context.Context, other string) (bool, error) {
 	if slices.Contains(p.options.Beside, other) {
 		return false, nil
 	}
-	differs, err := overview.ReadsNone(ctx, p.shard.Client, other, committed.InputHashes(p.shard.Plan.Graph))
+	differs, err := overview.ReadsNone(ctx, p.shard.Client, other, committed.Inputs(p.shard.Plan.Graph))
 	return !differs, err
 }
 
@@ -143,8 +145,12 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 			return nil, err
 		}
 		inTopic := &connectors.EarlierResults{Target: "topic " + topic, Remedy: "run `millrace topic delete " + topic + "`, or write to another topic"}
-		if shared {
-			inTopic.Writers = writers
+		if shared && hasRecords { // the records of a busy writer can hide those of the others
+			declared, err := overview.WritersOf(ctx, s.Client.Cluster(), topic, w.options.Beside)
+			if err != nil {
+				return nil, err
+			}
+			inTopic.Writers = append(writers, slices.DeleteFunc(declared, func(name string) bool { return name == s.Plan.Graph.Name })...)
 		}
 		if len(inTopic.Writers) > 0 || !shared && hasRecords {
 			found = append(found, inTopic)

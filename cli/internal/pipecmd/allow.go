@@ -75,9 +75,15 @@ func dropCondition(g *dsl.Graph) string {
 	return "--drop-state counts only with --for-version " + engine.Version(g)
 }
 
-// explainLoss adds to a refusal to lose state how the file beside v allows that. It returns other errors as they are.
+// metEarlierResults reports whether a pipeline's first start was refused for what a sink's target has.
+func metEarlierResults(err error) bool {
+	f, ok := errors.AsType[engine.Fault](err)
+	return ok && f.EarlierResults
+}
+
+// explainLoss adds to a refusal to lose state, or to repeat results, how the file beside v allows that. It returns other errors as they are.
 func (v *version) explainLoss(err error) error {
-	if !errors.As(err, new(*engine.StateLossError)) {
+	if !errors.As(err, new(*engine.StateLossError)) && !metEarlierResults(err) {
 		return err
 	}
 	return fmt.Errorf("%w\nwrite such flags into %s%s, where %s", err, v.path, allowSuffix, dropCondition(v.graph))

@@ -115,7 +115,7 @@ func (s *supervisor) pause(ctx context.Context, j *job, p phase, await func() bo
 // retryCanHelp reports whether a pipeline that has failed might get further as it is.
 func retryCanHelp(err error) bool {
 	return !errors.As(err, new(*engine.RowFailure)) && // it would meet the same row
-		!errors.As(err, new(*engine.StateLossError)) && !errors.As(err, new(*engine.OffsetsMoved)) && // a person must decide
+		!errors.As(err, new(*engine.StateLossError)) && !errors.As(err, new(*engine.OffsetsMoved)) && !metEarlierResults(err) && // a person must decide
 		!errors.Is(err, kerr.FencedInstanceID) // two processes would take the worker's name from each other without end
 }
 

@@ -90,6 +90,7 @@ func (s *supervisor) apply(ctx context.Context, files []*version, which restart)
 	s.conceal(files)
 	steps := s.match(files)
 	s.latest.Store(&files)
+	s.names.Store(new(namesAfter(steps)))
 	for _, gone := range []bool{true, false} {
 		var all sync.WaitGroup
 		for _, st := range steps {
@@ -109,6 +110,20 @@ func (s *supervisor) apply(ctx context.Context, files []*version, which restart)
 		s.waiting = s.waiting && st.effect == unchanged
 	}
 	return steps
+}
+
+// namesAfter returns the pipelines that the steps keep or start. A file that is refused adds no name.
+func namesAfter(steps []*step) (names []string) {
+	for _, st := range steps {
+		switch {
+		case st.file == nil:
+		case st.old != nil:
+			names = append(names, st.old.version().name)
+		case st.file.err == nil:
+			names = append(names, st.file.name)
+		}
+	}
+	return names
 }
 
 // match pairs jobs with files: by the pipeline's name, so that a file can be renamed, or else by path.
@@ -182,7 +197,7 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, which res
 		return s.start(ctx, v, nil), started
 	}
 	err := v.err
-	if err == nil && !fromScratch {
+	if err == nil && !fromScratch && !metEarlierResults(last.err) { // such a pipeline has no state to lose
 		err = s.check(ctx, was, v, phase == running)
 	}
 	if ctx.Err() != nil {

@@ -40,7 +40,7 @@ type runner struct {
 
 	appended watch.Appended // only if temporary is set
 
-	latest atomic.Pointer[[]*version] // the files as they were last read
+	names atomic.Pointer[[]string] // of the pipelines that the process runs
 
 	linked     sync.Once   // prints the console's link
 	summarized atomic.Bool // some pipeline has printed its summary

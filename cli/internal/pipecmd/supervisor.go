@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/wait"
@@ -26,7 +27,8 @@ type supervisor struct {
 	files   *fileSet
 	hangups <-chan os.Signal
 
-	refusals sync.Map // by pipeline with a refusal in the log: whether that is from the last reload or later
+	refusals sync.Map                   // by pipeline with a refusal in the log: whether that is from the last reload or later
+	latest   atomic.Pointer[[]*version] // the files as they were last read
 
 	jobs     []*job
 	rejected int         // files that the last reload has refused and that have no job

@@ -31,7 +31,7 @@ type Fingerprints struct {
 	Operators map[string]string       `json:"operators,omitempty"` // by stable name
 	Targets   map[string]TargetRecord `json:"targets,omitempty"`   // by TargetID
 	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
-	// Inputs holds InputHashes, by which a new pipeline tells whether it may be this one under another name.
+	// Inputs holds the result of Inputs, by which a new pipeline tells whether it may be this one under another name.
 	Inputs []string `json:"inputs,omitempty"`
 	// Expressions holds the OwnExpressions that each table of a stream was built with, by stable name.
 	Expressions map[string]string `json:"expressions,omitempty"`
@@ -118,7 +118,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
-		Inputs: InputHashes(c.plan.Graph), Holders: c.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
+		Inputs: Inputs(c.plan.Graph), Holders: c.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -169,14 +169,16 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	return f
 }
 
-// InputHashes returns a hash of each source's dsl.Node.Input.
-func InputHashes(g *dsl.Graph) (hashes []string) {
+// Inputs describes what a graph reads: the topics by name, and all other sources only by their verbs, since two paths or
+// addresses can lead to the same rows.
+func Inputs(g *dsl.Graph) (inputs []string) {
 	for _, n := range g.Nodes {
 		if n.Kind == dsl.Source {
-			hashes = append(hashes, digest(func(w io.Writer) { io.WriteString(w, n.Input) }))
+			inputs = append(inputs, strings.TrimSpace(n.Verb+" "+connectors.LogTopic(n.Source)))
 		}
 	}
-	return hashes
+	slices.Sort(inputs)
+	return slices.Compact(inputs)
 }
 
 // HeldRows returns a new operators.HeldRows of an operator that buffers rows.

@@ -66,7 +66,7 @@ func Refusal(ctx context.Context, pipeline string, sink *dsl.Node, found *connec
 		}
 		return &connectors.SetupError{
 			Problem: found.Target + " has the results of an earlier run, and this one starts from scratch, so " + harm,
-			Fix:     fmt.Sprintf("%s, or %s with --drop-state %s", found.Remedy, accept, sink.Name),
+			Fix:     fmt.Sprintf("%s, or %s with --drop-state %s", remedyFor(found, pipeline), accept, sink.Name),
 		}, nil
 	}
 	for _, other := range found.Writers {
@@ -76,11 +76,19 @@ func Refusal(ctx context.Context, pipeline string, sink *dsl.Node, found *connec
 		case repeats:
 			return &connectors.SetupError{
 				Problem: fmt.Sprintf("%s has the results of pipeline %s, which may have read the same input, and this one starts from scratch, so they could count twice", found.Target, other),
-				Fix:     fmt.Sprintf("if the two pipelines write different rows, run once with --drop-state %s; if you have renamed %s, give it that name back, or %s", sink.Name, other, found.Remedy),
+				Fix:     fmt.Sprintf("if the two pipelines write different rows, run once with --drop-state %s; if you have renamed %s, give it that name back, or %s", sink.Name, other, remedyFor(found, other)),
 			}, nil
 		}
 	}
 	return nil, nil
+}
+
+// remedyFor says how to be rid of one writer's rows. Clearing a shared target would remove those of the others too.
+func remedyFor(found *connectors.EarlierResults, writer string) string {
+	if i := slices.IndexFunc(found.Writers, func(name string) bool { return name != writer }); i >= 0 {
+		return "write elsewhere (clearing the target would also remove the rows of pipeline " + found.Writers[i] + ")"
+	}
+	return found.Remedy
 }
 
 // clearedTargets lists the targets that have no earlier results, by OutboxShape.Target. It is safe for concurrent use.

@@ -109,7 +109,7 @@ func addOwners(ctx context.Context, c *client.Client, writers map[string]bool, p
 	return nil
 }
 
-// ReadsNone reports whether this log knows that a pipeline has none of the inputs, which are committed.InputHashes.
+// ReadsNone reports whether this log knows that a pipeline has none of the inputs, which are committed.Inputs.
 func ReadsNone(ctx context.Context, c *client.Client, pipeline string, inputs []string) (bool, error) {
 	last := &New(pipeline, nil).last
 	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err != nil || last.Fingerprints == nil {

@@ -68,15 +68,30 @@ func UsersOf(ctx context.Context, c *client.Client, topic string) (readers, writ
 		if _, has := reads[topic]; has {
 			readers = append(readers, name)
 		}
-		writes, err := Writes(ctx, c.Cluster(), name)
+	}
+	writers, err = WritersOf(ctx, c.Cluster(), topic, nil)
+	return readers, writers, err
+}
+
+// WritersOf returns the pipelines whose sinks name a topic, without asking for those in except.
+func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except []string) (writers []string, _ error) {
+	names, err := Pipelines(ctx, cluster)
+	if err != nil {
+		return nil, fmt.Errorf("list the pipelines: %w", err)
+	}
+	for _, name := range names {
+		if slices.Contains(except, name) {
+			continue
+		}
+		writes, err := Writes(ctx, cluster, name)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if slices.Contains(writes, topic) {
 			writers = append(writers, name)
 		}
 	}
-	return readers, writers, nil
+	return writers, nil
 }
 
 // Writes returns the topics that a pipeline's sinks name. It returns none if their description is missing or hidden.
