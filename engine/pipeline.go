@@ -56,9 +56,6 @@ type Options struct {
 	Principal string
 	// State permits a changed pipeline to drop or rebuild state; nil permits neither.
 	State *StatePolicy
-	// Beside names the pipelines that the user runs together with this one. None of them is this one under a former
-	// name, so their rows in a shared target do not stop its first start.
-	Beside []string
 	// StateBudget, if not nil, replaces the budget that the pipeline's options.state_memory sets. A process with
 	// several pipelines divides its memory through their budgets; see statestore.Budget.SetShare. A larger budget only
 	// caches more state: epochs and buffers do not grow with it.

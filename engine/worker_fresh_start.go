@@ -87,7 +87,7 @@ func (w *groupMembership) refuseResults(ctx context.Context, n *dsl.Node, all []
 // mayRepeat implements outbox.MayRepeat. Nothing tells a renamed and edited pipeline from a second one over the same
 // input. So any writer counts, unless the user runs both together, or the log knows that the other reads something else.
 func (p *Pipeline) mayRepeat(ctx context.Context, other string) (bool, error) {
-	if slices.Contains(p.options.Beside, other) {
+	if slices.Contains(p.options.State.Beside, other) {
 		return false, nil
 	}
 	differs, err := overview.ReadsNone(ctx, p.shard.Client, other, committed.Inputs(p.shard.Plan.Graph))
@@ -146,7 +146,7 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		}
 		inTopic := &connectors.EarlierResults{Target: "topic " + topic, Remedy: "run `millrace topic delete " + topic + "`, or write to another topic"}
 		if shared && hasRecords { // the records of a busy writer can hide those of the others
-			declared, err := overview.WritersOf(ctx, s.Client.Cluster(), topic, w.options.Beside)
+			declared, err := overview.WritersOf(ctx, s.Client.Cluster(), topic, w.policy.Beside)
 			if err != nil {
 				return nil, err
 			}

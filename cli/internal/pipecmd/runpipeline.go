@@ -127,10 +127,12 @@ func (r *runner) engineOptions(v *version) engine.Options {
 	if f.folder && r.term.OutIsTerminal() {
 		stdout = &labelled{term: r.term, label: style.Faint(v.name + " | ")}
 	}
+	policy := *v.policy
+	policy.Beside = *r.names.Load()
 	return engine.Options{
 		Graph: v.graph, Cluster: r.cluster, StateDir: launch.StateDir(f.data, v.graph), Stdout: stdout, Console: r.admin.Address(),
 		Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch, SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
-		File: v.absolute, State: v.policy, Beside: *r.names.Load(), Logger: r.term.Logger(), TracerProvider: r.tracing,
+		File: v.absolute, State: &policy, Logger: r.term.Logger(), TracerProvider: r.tracing,
 	}
 }
 

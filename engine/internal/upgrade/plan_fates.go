@@ -147,6 +147,10 @@ type StatePolicy struct {
 	// rebuild or rewind replace state that does not fit although input for it is gone.
 	AcceptGap    bool
 	MovedOffsets committed.MovedOffsets
+
+	// Beside names the pipelines that the user runs together with this one. None of them is this one under a former
+	// name, so their rows in a shared target do not stop its first start.
+	Beside []string
 }
 
 // rebuilds reports whether the policy asks to rebuild the node of this name.
