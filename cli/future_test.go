@@ -86,7 +86,7 @@ func TestMaxAheadJudgesABacklogByTheRowsThatFollow(t *testing.T) {
 	for _, rows := range []int{3, 500, 4096} {
 		text := viewsPipeline(fmt.Sprintf("topic: {name: views, batch_rows: %d}", rows), ", max_ahead: 1h", failedSink)
 		name := fmt.Sprint("by", rows)
-		w := start(t, "run", file(t, "p.yaml", strings.Replace(text, "pipeline: p", "pipeline: "+name, 1)), "-b", addr, "--data", t.TempDir(), "--admin-listen", "none")
+		w := start(t, "run", file(t, "p.yaml", strings.NewReplacer("pipeline: p", "pipeline: "+name, "topic: hours", "topic: "+name).Replace(text)), "-b", addr, "--data", t.TempDir(), "--admin-listen", "none")
 		untilOutput(t, `"rows_in": 3000,`, "pipeline", "status", name, "-b", addr, "-o", "json")
 		outcome{status: w.stop(t), stdout: w.stdout.String()}.want(t, exitOK, `"n":1994`, `"n":1000`)
 		if failed := strings.Count(w.stdout.String(), "more than max_ahead allows"); failed != 6 {
