@@ -107,7 +107,11 @@ func (r rewind) play(w *world) {
 		_ = r.attempt(w, r.killedAt)
 	}
 	if err := r.attempt(w, 0); err != nil {
-		if !slices.ContainsFunc(rewindRefusals, func(reason string) bool { return strings.Contains(err.Error(), reason) }) {
+		reasons := rewindRefusals
+		if w.pipeline.workers > 1 && r.to != never { // it depends on their timing whether all shards have recorded a point
+			reasons = append(slices.Clone(reasons), "no rewind point before that time")
+		}
+		if !slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(err.Error(), reason) }) {
 			violated("a rewind fails", "%v", err)
 		}
 		return
