@@ -36,7 +36,6 @@ func TestNoEventTime(t *testing.T) {
 // follows a pause by the rows after it, wherever a batch ends.
 func TestMaxAhead(t *testing.T) {
 	t.Parallel()
-	cluster := newCluster(t)
 	at := func(times ...int64) (rows []memRow) {
 		for i, t := range times {
 			rows = append(rows, memRow{"a", 1 << i, t})
@@ -56,7 +55,7 @@ func TestMaxAhead(t *testing.T) {
 		for _, step := range []int{1, 2, 100}[:testseed.Size(1, 3)] {
 			g := newTestGraph(fmt.Sprintf("ahead-%s-%d", name[:2], step), &memSource{step: step, splits: [][]memRow{test.rows}})
 			g.graph.Nodes[0].EventTime.MaxAhead = 5 * time.Millisecond
-			p := openPipeline(t, g, cluster, t.TempDir())
+			p := openPipeline(t, g, newCluster(t), t.TempDir())
 			if err := p.Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}

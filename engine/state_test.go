@@ -20,6 +20,7 @@ func TestTombstoneRetention(t *testing.T) {
 	}
 	for name, want := range map[string]time.Duration{"older": 5 * time.Second, "newer": 24 * time.Hour} {
 		p := openPipeline(t, newTestGraph(name, &memSource{splits: rowsFor(1, 1, 10), step: 10}), cluster, t.TempDir())
+		p.options.State.Beside = []string{"older", "newer"} // they share a topic
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
