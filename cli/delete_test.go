@@ -110,7 +110,7 @@ sinks:
 		worker.stop(t)
 	}
 	millrace(t, "", "pipeline", "delete", "shop", "--yes", "-b", addr).want(t, exitOK, "shop.intake.web", "shop.outbox.hook")
-	if topics := millrace(t, "", "topic", "list", "-o", "json", "-b", addr).stdout; strings.Contains(topics, `"shop.`) {
+	if topics := millrace(t, "", "topic", "list", "-o", "json", "-b", addr).stdout; strings.Count(topics, `"shop.`) != 1 || !strings.Contains(topics, `"shop.pipeline-deleted"`) {
 		t.Errorf("internal topics remain:\n%s", topics)
 	}
 }

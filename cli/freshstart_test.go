@@ -78,6 +78,33 @@ func TestAFreshStartTellsTenantsFromAFormerName(t *testing.T) {
 	millrace(t, "", "run", text("renamed", "ash"), "-b", addr, "--admin-listen", "none").want(t, 1, "has the results of pipeline ash")
 }
 
+// The records of a busy writer hid those of a deleted pipeline, which then wrote its rows again.
+func TestAFreshStartFindsBuriedRows(t *testing.T) {
+	t.Parallel()
+	for topic, sink := range map[string]string{"rows": "rows", "rows-a": `{name: rows-, suffix: "'a'"}`} {
+		addr, _ := server(t, t.TempDir())
+		on := func(stdin string, args ...string) outcome { return millrace(t, stdin, append(args, "-b", addr)...) }
+		run := func(pipeline, source string) outcome {
+			text := fmt.Sprintf("{pipeline: %s, sources: {in: {%s, schema: {n: int64}}}, sinks: {rows: {from: in, topic: %s}}}", pipeline, source, sink)
+			return on("", "run", file(t, "p.yaml", text), "--admin-listen", "none")
+		}
+		fromFile := fmt.Sprintf("file: %q", file(t, "in.jsonl", `{"n":1}`+"\n"))
+		bury := func() { on(strings.Repeat(`{"n":2}`+"\n", 200), "produce", topic).want(t, 0) }
+		on("", "topic", "create", topic, "--partitions", "1").want(t, 0)
+		run("p", fromFile).want(t, 0, "1 row in")
+		bury()
+		run("renamed", fromFile).want(t, 1, "topic "+topic+" has the results of pipeline p")
+		on("", "pipeline", "delete", "renamed", "--yes").want(t, 0)
+		on("", "pipeline", "delete", "p", "--yes").want(t, 0, "p.pipeline-deleted")
+		run("p", fromFile).want(t, 1, "topic "+topic+" has the results of an earlier run")
+		run("renamed", fromFile).want(t, 1, "topic "+topic+" has the results of pipeline p")
+
+		on("", "topic", "delete", topic).want(t, 0)
+		bury()
+		run("p", fromFile).want(t, 0, "1 row in")
+	}
+}
+
 // A renamed pipeline left the keys that its table no longer had in the table's topic.
 func TestAFreshStartRefusesATablesTopicWithAnyRows(t *testing.T) {
 	t.Parallel()

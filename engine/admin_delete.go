@@ -28,7 +28,11 @@ type Deletion struct {
 	// Outdated lists the topics that Run creates or appends to. They record which output records the pipeline's rewinds
 	// have outdated, so that later readers still skip those records.
 	Outdated []string
+	// Remains is the topic in which Run lists the topics that have the pipeline's streams, so that no later pipeline
+	// writes those rows again. It is "" if there are none.
+	Remains string
 
+	remains []overview.Remains
 	rewinds []committed.ChainRewind
 	needs   access.Needs
 	client  *client.Client
@@ -49,6 +53,12 @@ func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, princip
 	if err := d.checkStopped(ctx); err != nil {
 		return nil, err
 	}
+	if d.remains, err = overview.RemainsOf(ctx, d.client, pipeline); err != nil {
+		return nil, err
+	}
+	if len(d.remains) > 0 {
+		d.Remains = pipeline + topicname.DeletedSuffix
+	}
 	if err := d.checkRights(ctx); err != nil {
 		return nil, err
 	}
@@ -58,24 +68,22 @@ func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, princip
 	return d, nil
 }
 
-// Run writes the Outdated topics, deletes the group, calls elsewhere to remove what the pipeline has outside the log,
+// Run writes the topics Outdated and Remains, deletes the group, calls elsewhere to remove what the pipeline has outside the log,
 // and deletes the topics. After a failure or a crash, a new Deletion removes the rest.
 //
 // The brokers refuse to delete the group if a worker has joined meanwhile. Deleting the group does no harm, since the
 // splits topic has copies of its offsets. So if elsewhere fails before it has removed anything, the pipeline can still
 // run.
 func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
-	for _, r := range d.rewinds {
-		switch err := overview.KeepRewind(ctx, d.client, r); {
-		case errors.Is(err, client.ErrNotAuthorized):
-			return d.needs.OutdatedWriteDenied(r.Topic+topicname.OutdatedSuffix, err)
-		case err != nil:
-			return fmt.Errorf("record which records of topic %s are outdated: %w; nothing was deleted", r.Topic, err)
-		}
+	switch err := d.writeRecords(ctx); {
+	case errors.Is(err, client.ErrNotAuthorized):
+		return d.needs.DeletionDenied(nil, d.written())
+	case err != nil:
+		return fmt.Errorf("%w; nothing was deleted", err)
 	}
 	switch err := d.client.DeleteGroup(ctx, d.needs.Pipeline); {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		return d.needs.DeletionDenied(nil)
+		return d.needs.DeletionDenied(nil, nil)
 	case errors.Is(err, kerr.NonEmptyGroup):
 		return fmt.Errorf("pipeline %s has a worker again, so nothing was deleted: stop it first", d.needs.Pipeline)
 	case err != nil:
@@ -90,6 +98,27 @@ func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
 		}
 	}
 	return nil
+}
+
+// writeRecords writes what later pipelines must know of this one.
+func (d *Deletion) writeRecords(ctx context.Context) error {
+	for _, r := range d.rewinds {
+		if err := overview.KeepRewind(ctx, d.client, r); err != nil {
+			return fmt.Errorf("record which records of topic %s are outdated: %w", r.Topic, err)
+		}
+	}
+	if err := overview.KeepRemains(ctx, d.client, d.needs.Pipeline, d.remains); err != nil {
+		return fmt.Errorf("record which topics have the pipeline's results: %w", err)
+	}
+	return nil
+}
+
+// written returns the topics that writeRecords writes.
+func (d *Deletion) written() []string {
+	if d.Remains == "" {
+		return d.Outdated
+	}
+	return append(slices.Clone(d.Outdated), d.Remains)
 }
 
 // findRewinds finds the rewinds whose outdated records are still in their topics.
@@ -148,7 +177,7 @@ func (d *Deletion) checkRights(ctx context.Context) error {
 		}
 	}
 	if len(denied) > 0 {
-		return d.needs.DeletionDenied(denied)
+		return d.needs.DeletionDenied(denied, d.written())
 	}
 	return nil
 }

@@ -139,6 +139,10 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		}
 	}
 	shared := n.Table == nil || n.Sink.Topic == "" // several pipelines can share a stream's topic, but a table's has only its rows
+	deleted, err := overview.DeletedWriters(ctx, s.Client, s.Plan.Graph.Name, committed.Inputs(s.Plan.Graph), topics)
+	if err != nil {
+		return nil, err
+	}
 	for _, topic := range topics {
 		writers, hasRecords, err := overview.LastWriters(ctx, s.Client, topic)
 		if err != nil {
@@ -150,7 +154,8 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 			if err != nil {
 				return nil, err
 			}
-			inTopic.Writers = append(writers, slices.DeleteFunc(declared, func(name string) bool { return name == s.Plan.Graph.Name })...)
+			declared = slices.DeleteFunc(declared, func(name string) bool { return name == s.Plan.Graph.Name })
+			inTopic.Writers = slices.Concat(writers, declared, deleted[topic])
 		}
 		if len(inTopic.Writers) > 0 || !shared && hasRecords {
 			found = append(found, inTopic)

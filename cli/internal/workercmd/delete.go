@@ -150,6 +150,9 @@ func (f *deleteFlags) preview(name string, r removal) [][]string {
 	if r.log.LateRows != "" {
 		add("late rows", "kept", fmt.Sprintf("in topic %s, until you run `millrace topic delete %[1]s`", r.log.LateRows))
 	}
+	if r.log.Remains != "" {
+		add("a list of its results", "kept", "in topic "+r.log.Remains+", so that no later pipeline writes those rows again")
+	}
 	if len(r.log.Outdated) > 0 {
 		add("what rewinds have outdated", "kept", "in "+strings.Join(r.log.Outdated, ", ")+", so that later pipelines skip those records")
 	}

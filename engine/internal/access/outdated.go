@@ -12,9 +12,3 @@ func (a Needs) OutdatedReadDenied(input string, topics []string) *RightsMissing 
 	}
 	return e
 }
-
-// OutdatedWriteDenied returns the error of a caller who deletes a pipeline, but may not write the topic in which the
-// list of its outdated records must be kept.
-func (a Needs) OutdatedWriteDenied(topic string, cause error) *RightsMissing {
-	return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, Action: "deleting", Cause: cause, permissions: []permission{{"create,write", "topic", topic}}}
-}

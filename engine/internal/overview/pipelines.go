@@ -73,7 +73,7 @@ func UsersOf(ctx context.Context, c *client.Client, topic string) (readers, writ
 	return readers, writers, err
 }
 
-// WritersOf returns the pipelines whose sinks name a topic, without asking for those in except.
+// WritersOf returns the pipelines whose sinks can write a topic, without asking for those in except.
 func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except []string) (writers []string, _ error) {
 	names, err := Pipelines(ctx, cluster)
 	if err != nil {
@@ -83,11 +83,11 @@ func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except
 		if slices.Contains(except, name) {
 			continue
 		}
-		writes, err := Writes(ctx, cluster, name)
+		described, err := describedOutputs(ctx, cluster, name)
 		if err != nil {
 			return nil, err
 		}
-		if slices.Contains(writes, topic) {
+		if described.HasFamilyOf(topic) || slices.ContainsFunc(described.Sinks, func(s outputs.Sink) bool { return s.Topic == topic }) {
 			writers = append(writers, name)
 		}
 	}
@@ -96,10 +96,7 @@ func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except
 
 // Writes returns the topics that a pipeline's sinks name. It returns none if their description is missing or hidden.
 func Writes(ctx context.Context, cluster client.Cluster, pipeline string) (topics []string, err error) {
-	described, err := outputs.Read(ctx, cluster, pipeline)
-	if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
-		return nil, nil
-	}
+	described, err := describedOutputs(ctx, cluster, pipeline)
 	if err != nil {
 		return nil, err
 	}
@@ -109,4 +106,13 @@ func Writes(ctx context.Context, cluster client.Cluster, pipeline string) (topic
 		}
 	}
 	return topics, nil
+}
+
+// describedOutputs is like outputs.Read, but a description that is missing or hidden has no sinks.
+func describedOutputs(ctx context.Context, cluster client.Cluster, pipeline string) (*outputs.Outputs, error) {
+	described, err := outputs.Read(ctx, cluster, pipeline)
+	if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
+		return outputs.None(pipeline), nil
+	}
+	return described, err
 }

@@ -4,13 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
-	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -58,42 +55,17 @@ func Outdates(ctx context.Context, c *client.Client, pipeline, topic string) (bo
 // KeepRewind stores a rewind in a compacted topic that is named after the rewind's topic. There the rewind outlasts the
 // pipeline that has written the outdated records.
 func KeepRewind(ctx context.Context, c *client.Client, r committed.ChainRewind) error {
-	name := r.Topic + topicname.OutdatedSuffix
-	value, err := json.Marshal(r)
-	if err == nil {
-		err = c.EnsureTopics(ctx, client.TopicSpec{Name: name, Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"}})
-	}
-	if err != nil {
-		return err
-	}
-	p := c.NewProducer(client.ProducerOptions{})
-	defer p.Close()
-	if err := p.Append(name, 0, time.Now().UnixMilli(), []byte(r.ID), value); err != nil {
-		return err
-	}
-	return p.Flush(ctx)
+	return keep(ctx, c, r.Topic+topicname.OutdatedSuffix, map[string]any{r.ID: r})
 }
 
 // KeptRewinds returns what KeepRewind has stored for a topic.
-func KeptRewinds(ctx context.Context, c *client.Client, topic string) ([]committed.ChainRewind, error) {
-	tp := client.TopicPartition{Topic: topic + topicname.OutdatedSuffix}
-	_, err := c.DescribeTopic(ctx, tp.Topic)
-	if errors.Is(err, client.ErrUnknownTopic) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	starts, ends, err := logrange.Bounds(ctx, c, client.LastStable, tp)
-	if err != nil {
-		return nil, err
-	}
-	byID := map[string]committed.ChainRewind{}
-	err = scan(ctx, c, starts, ends, func(_ client.TopicPartition, record *client.Records) error {
+func KeptRewinds(ctx context.Context, c *client.Client, topic string) (all []committed.ChainRewind, _ error) {
+	values, err := kept(ctx, c, topic+topicname.OutdatedSuffix)
+	for _, value := range values {
 		var r committed.ChainRewind
-		if json.Unmarshal(record.Value, &r) == nil && r.Topic == topic && r.IsValid() {
-			byID[r.ID] = r
+		if json.Unmarshal(value, &r) == nil && r.Topic == topic && r.IsValid() {
+			all = append(all, r)
 		}
-		return nil
-	})
-	return slices.Collect(maps.Values(byID)), err
+	}
+	return all, err
 }

@@ -36,6 +36,9 @@ const LateSuffix = ".pipeline-late"
 // OutdatedSuffix follows the name of a topic in that of another, which names its outdated records once their writer is deleted.
 const OutdatedSuffix = ".outdated-records"
 
+// DeletedSuffix follows the name of a deleted pipeline in that of a topic which lists the topics that have its streams.
+const DeletedSuffix = ".pipeline-deleted"
+
 // The kinds of internal topic that belong to one node of a pipeline.
 const (
 	Outbox = ".outbox."
@@ -62,7 +65,8 @@ func PipelineOf(topic string) string {
 // InFamily reports whether a sink whose rows append a suffix to prefix can write the topic. An empty prefix
 // is that of another sink.
 func InFamily(topic, prefix string) bool {
-	return prefix != "" && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix) && PipelineOf(topic) == "" && !strings.HasSuffix(topic, OutdatedSuffix)
+	return prefix != "" && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix) && PipelineOf(topic) == "" &&
+		!strings.HasSuffix(topic, OutdatedSuffix) && !strings.HasSuffix(topic, DeletedSuffix)
 }
 
 // MaxLength is Kafka's limit, which stems from its use of topic names in directory names.

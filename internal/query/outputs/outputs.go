@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/lineage"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -45,6 +46,8 @@ type Outputs struct {
 	Charts   []dsl.Chart `json:"charts"`
 	// Copies lists the sinks that write each table of a database to a topic.
 	Copies []Copy `json:"copies,omitempty"`
+	// Families holds the prefixes of the sinks whose rows choose their topics.
+	Families []string `json:"families,omitempty"`
 	// Others maps each remaining component to what a topic sink for its rows would have in `from`, or to manyTables.
 	Others map[string]string `json:"others,omitempty"`
 	// Shared is set if several workers can share the pipeline. Each commits its own transaction.
@@ -124,11 +127,19 @@ func Of(g *dsl.Graph) *Outputs {
 			}
 		case n.Kind == dsl.Sink:
 			o.Others[n.Name] = cmp.Or(g.Results(n).From, "[...]")
+			if n.Sink.TopicPrefix != "" {
+				o.Families = append(o.Families, n.Sink.TopicPrefix)
+			}
 		case !strings.Contains(n.Name, "."): // the others are not in the file
 			o.Others[n.Name] = n.Name
 		}
 	}
 	return o
+}
+
+// HasFamilyOf reports whether the rows of some sink can choose a topic.
+func (o *Outputs) HasFamilyOf(topic string) bool {
+	return slices.ContainsFunc(o.Families, func(prefix string) bool { return topicname.InFamily(topic, prefix) })
 }
 
 func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {

@@ -1,0 +1,110 @@
+package overview
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Remains describes the rows of a stream that outlast their pipeline in a topic. Other writers can bury those rows, and
+// the log forgets who wrote them. So a deletion stores Remains in the topic with topicname.DeletedSuffix.
+type Remains struct {
+	Topic  string        `json:"topic"`
+	End    *outputs.Mark `json:"end,omitempty"`    // nil if the topic was missing, or hidden by ACLs
+	Inputs []string      `json:"inputs,omitempty"` // the pipeline's committed.Inputs
+}
+
+// RemainsOf returns what deleting a pipeline would leave of its streams.
+func RemainsOf(ctx context.Context, c *client.Client, pipeline string) (all []Remains, _ error) {
+	described, err := describedOutputs(ctx, c.Cluster(), pipeline)
+	if err != nil {
+		return nil, err
+	}
+	inputs, err := inputsOf(ctx, c, pipeline)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := c.ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var topics []string
+	for _, t := range listed {
+		if described.HasFamilyOf(t.Name) {
+			topics = append(topics, t.Name)
+		}
+	}
+	for _, sink := range described.Sinks {
+		if !sink.Table { // any record stops a first start into a table's topic
+			topics = append(topics, sink.Topic)
+		}
+	}
+	for _, topic := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		r := Remains{Topic: topic, Inputs: inputs}
+		if _, err := c.DescribeTopic(ctx, topic); errors.Is(err, client.ErrUnknownTopic) {
+			continue
+		}
+		if r.End, err = outputs.MarkEnd(ctx, c, topic); err != nil {
+			return nil, err
+		}
+		if there, err := r.isThere(ctx, c); err != nil {
+			return nil, err
+		} else if there {
+			all = append(all, r)
+		}
+	}
+	return all, nil
+}
+
+// isThere reports whether the topic may still have some of the rows.
+func (r Remains) isThere(ctx context.Context, c *client.Client) (bool, error) {
+	start, err := outputs.MarkStart(ctx, c, r.Topic)
+	return start == nil || r.End == nil || !start.Reaches(*r.End), err
+}
+
+// KeepRemains stores the Remains of a pipeline that is about to be deleted.
+func KeepRemains(ctx context.Context, c *client.Client, pipeline string, all []Remains) error {
+	byTopic := map[string]any{}
+	for _, r := range all {
+		byTopic[r.Topic] = r
+	}
+	return keep(ctx, c, pipeline+topicname.DeletedSuffix, byTopic)
+}
+
+// DeletedWriters returns, by topic, the deleted pipelines whose rows are still there and may equal those of the given
+// pipeline, which has these committed.Inputs. It lacks the pipelines that ACLs hide.
+func DeletedWriters(ctx context.Context, c *client.Client, pipeline string, inputs, topics []string) (map[string][]string, error) {
+	listed, err := c.ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	writers := map[string][]string{}
+	for _, t := range listed {
+		deleted, ok := strings.CutSuffix(t.Name, topicname.DeletedSuffix)
+		if !ok || !IsPipelineName(deleted) {
+			continue
+		}
+		values, err := kept(ctx, c, t.Name)
+		if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
+			return nil, err
+		}
+		for _, topic := range topics {
+			var r Remains
+			if json.Unmarshal(values[topic], &r) != nil || deleted != pipeline && areDisjoint(r.Inputs, inputs) {
+				continue
+			}
+			if there, err := r.isThere(ctx, c); err != nil {
+				return nil, err
+			} else if there {
+				writers[topic] = append(writers[topic], deleted)
+			}
+		}
+	}
+	return writers, nil
+}
