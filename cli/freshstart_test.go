@@ -69,39 +69,47 @@ func TestAFreshStartTellsTenantsFromAFormerName(t *testing.T) {
 	}
 	millrace(t, "", "topic", "create", "rows", "-b", addr, "--partitions", "1").want(t, 0)
 	written := 0
-	for _, tenant := range []string{"ash", "elm"} {
+	tenants := []string{"ash", "elm", "oak"}
+	for _, tenant := range tenants {
 		millrace(t, strings.Repeat(`{"n":1}`+"\n", 200), "produce", tenant, "-b", addr).want(t, 0)
 		written += 200
-		start(t, "run", text(tenant, tenant), "-b", addr, "--admin-listen", "none")
+		worker := start(t, "run", text(tenant, tenant), "-b", addr, "--admin-listen", "none")
 		millrace(t, "", "consume", "rows", "-b", addr, "--follow", "-n", fmt.Sprint(written)).want(t, 0)
+		if tenant == "elm" {
+			worker.stop(t)
+			millrace(t, "", "pipeline", "delete", tenant, "-b", addr, "--yes").want(t, 0)
+		}
 	}
-	millrace(t, "", "run", text("renamed", "ash"), "-b", addr, "--admin-listen", "none").want(t, 1, "has the results of pipeline ash")
+	for _, tenant := range tenants {
+		millrace(t, "", "run", text("renamed", tenant), "-b", addr, "--admin-listen", "none").want(t, 1, "has the results of pipeline "+tenant)
+	}
 }
 
-// The records of a busy writer hid those of a deleted pipeline, which then wrote its rows again.
+// The records of a busy writer hid those of an edited or deleted pipeline, which then wrote its rows again.
 func TestAFreshStartFindsBuriedRows(t *testing.T) {
 	t.Parallel()
 	for topic, sink := range map[string]string{"rows": "rows", "rows-a": `{name: rows-, suffix: "'a'"}`} {
 		addr, _ := server(t, t.TempDir())
 		on := func(stdin string, args ...string) outcome { return millrace(t, stdin, append(args, "-b", addr)...) }
-		run := func(pipeline, source string) outcome {
-			text := fmt.Sprintf("{pipeline: %s, sources: {in: {%s, schema: {n: int64}}}, sinks: {rows: {from: in, topic: %s}}}", pipeline, source, sink)
+		in := file(t, "in.jsonl", `{"n":1}`+"\n")
+		run := func(pipeline, sink string) outcome {
+			text := fmt.Sprintf("{pipeline: %s, sources: {in: {file: %q, schema: {n: int64}}}, sinks: {rows: {from: in, topic: %s}}}", pipeline, in, sink)
 			return on("", "run", file(t, "p.yaml", text), "--admin-listen", "none")
 		}
-		fromFile := fmt.Sprintf("file: %q", file(t, "in.jsonl", `{"n":1}`+"\n"))
 		bury := func() { on(strings.Repeat(`{"n":2}`+"\n", 200), "produce", topic).want(t, 0) }
 		on("", "topic", "create", topic, "--partitions", "1").want(t, 0)
-		run("p", fromFile).want(t, 0, "1 row in")
+		run("p", sink).want(t, 0, "1 row in")
 		bury()
-		run("renamed", fromFile).want(t, 1, "topic "+topic+" has the results of pipeline p")
+		run("p", "elsewhere").want(t, 0)
+		run("renamed", sink).want(t, 1, "topic "+topic+" has the results of pipeline p")
 		on("", "pipeline", "delete", "renamed", "--yes").want(t, 0)
 		on("", "pipeline", "delete", "p", "--yes").want(t, 0, "p.pipeline-deleted")
-		run("p", fromFile).want(t, 1, "topic "+topic+" has the results of an earlier run")
-		run("renamed", fromFile).want(t, 1, "topic "+topic+" has the results of pipeline p")
+		run("p", sink).want(t, 1, "topic "+topic+" has the results of an earlier run")
+		run("renamed", sink).want(t, 1, "topic "+topic+" has the results of pipeline p")
 
 		on("", "topic", "delete", topic).want(t, 0)
 		bury()
-		run("p", fromFile).want(t, 0, "1 row in")
+		run("p", sink).want(t, 0, "1 row in")
 	}
 }
 

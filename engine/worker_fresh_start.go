@@ -139,7 +139,7 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		}
 	}
 	shared := n.Table == nil || n.Sink.Topic == "" // several pipelines can share a stream's topic, but a table's has only its rows
-	deleted, err := overview.DeletedWriters(ctx, s.Client, s.Plan.Graph.Name, committed.Inputs(s.Plan.Graph), topics)
+	deleted, err := overview.DeletedWriters(ctx, s.Client, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		if err != nil {
 			return nil, err
 		}
-		inTopic := &connectors.EarlierResults{Target: "topic " + topic, Remedy: "run `millrace topic delete " + topic + "`, or write to another topic"}
+		inTopic := &connectors.EarlierResults{Target: "topic " + topic, Remedy: "run `millrace topic delete " + topic + "` if nobody needs its records, or write to another topic"}
 		if shared && hasRecords { // the records of a busy writer can hide those of the others
 			declared, err := overview.WritersOf(ctx, s.Client.Cluster(), topic, w.policy.Beside)
 			if err != nil {

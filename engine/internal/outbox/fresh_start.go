@@ -76,7 +76,7 @@ func Refusal(ctx context.Context, pipeline string, sink *dsl.Node, found *connec
 		case repeats:
 			return &connectors.SetupError{
 				Problem: fmt.Sprintf("%s has the results of pipeline %s, which may have read the same input, and this one starts from scratch, so they could count twice", found.Target, other),
-				Fix:     fmt.Sprintf("if the two pipelines write different rows, run once with --drop-state %s; if you have renamed %s, give it that name back, or %s", sink.Name, other, remedyFor(found, other)),
+				Fix:     fmt.Sprintf("if the two pipelines write different rows, run once with --drop-state %s; if you have renamed %s and not deleted it, give it that name back, or %s", sink.Name, other, remedyFor(found, other)),
 			}, nil
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // the log forgets who wrote them. So a deletion stores Remains in the topic with topicname.DeletedSuffix.
 type Remains struct {
 	Topic  string        `json:"topic"`
-	End    *outputs.Mark `json:"end,omitempty"`    // nil if the topic was missing, or hidden by ACLs
+	End    *outputs.Mark `json:"end,omitempty"`    // nil if ACLs hid the topic
 	Inputs []string      `json:"inputs,omitempty"` // the pipeline's committed.Inputs
 }
 
@@ -34,9 +34,9 @@ func RemainsOf(ctx context.Context, c *client.Client, pipeline string) (all []Re
 	if err != nil {
 		return nil, err
 	}
-	var topics []string
+	topics := slices.Clone(described.FormerTopics) // ACLs can hide a topic from the list
 	for _, t := range listed {
-		if described.HasFamilyOf(t.Name) {
+		if described.MayHaveWritten(t.Name) && !described.Writes(t.Name) {
 			topics = append(topics, t.Name)
 		}
 	}
@@ -77,9 +77,8 @@ func KeepRemains(ctx context.Context, c *client.Client, pipeline string, all []R
 	return keep(ctx, c, pipeline+topicname.DeletedSuffix, byTopic)
 }
 
-// DeletedWriters returns, by topic, the deleted pipelines whose rows are still there and may equal those of the given
-// pipeline, which has these committed.Inputs. It lacks the pipelines that ACLs hide.
-func DeletedWriters(ctx context.Context, c *client.Client, pipeline string, inputs, topics []string) (map[string][]string, error) {
+// DeletedWriters returns, for each of the topics, the deleted pipelines whose rows may still be there.
+func DeletedWriters(ctx context.Context, c *client.Client, topics []string) (map[string][]string, error) {
 	listed, err := c.ListTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -90,21 +89,35 @@ func DeletedWriters(ctx context.Context, c *client.Client, pipeline string, inpu
 		if !ok || !IsPipelineName(deleted) {
 			continue
 		}
-		values, err := kept(ctx, c, t.Name)
-		if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
+		all, err := keptRemains(ctx, c, deleted)
+		if err != nil {
 			return nil, err
 		}
-		for _, topic := range topics {
-			var r Remains
-			if json.Unmarshal(values[topic], &r) != nil || deleted != pipeline && areDisjoint(r.Inputs, inputs) {
+		for _, r := range all {
+			if !slices.Contains(topics, r.Topic) {
 				continue
 			}
 			if there, err := r.isThere(ctx, c); err != nil {
 				return nil, err
 			} else if there {
-				writers[topic] = append(writers[topic], deleted)
+				writers[r.Topic] = append(writers[r.Topic], deleted)
 			}
 		}
 	}
 	return writers, nil
+}
+
+// keptRemains returns what KeepRemains has stored, or nothing if ACLs hide it.
+func keptRemains(ctx context.Context, c *client.Client, pipeline string) (all []Remains, _ error) {
+	values, err := kept(ctx, c, pipeline+topicname.DeletedSuffix)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return nil, nil
+	}
+	for _, value := range values {
+		var r Remains
+		if json.Unmarshal(value, &r) == nil {
+			all = append(all, r)
+		}
+	}
+	return all, err
 }

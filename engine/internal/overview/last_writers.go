@@ -109,22 +109,24 @@ func addOwners(ctx context.Context, c *client.Client, writers map[string]bool, p
 	return nil
 }
 
-// ReadsNone reports whether this log knows that a pipeline has none of the inputs, which are committed.Inputs.
+// ReadsNone reports whether this log knows that a pipeline has had none of the inputs, which are committed.Inputs.
 func ReadsNone(ctx context.Context, c *client.Client, pipeline string, inputs []string) (bool, error) {
 	its, err := inputsOf(ctx, c, pipeline)
-	return areDisjoint(its, inputs), err
+	return len(its) > 0 && !slices.ContainsFunc(inputs, func(input string) bool { return slices.Contains(its, input) }), err
 }
 
-// inputsOf returns the committed.Inputs of a pipeline's last epoch, or nil if the log does not know them.
-func inputsOf(ctx context.Context, c *client.Client, pipeline string) ([]string, error) {
+// inputsOf returns the committed.Inputs of a pipeline's last epoch, and those of the deleted pipelines of that name.
+func inputsOf(ctx context.Context, c *client.Client, pipeline string) (inputs []string, _ error) {
 	last := &New(pipeline, nil).last
-	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err != nil || last.Fingerprints == nil {
+	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err != nil {
 		return nil, err
 	}
-	return last.Fingerprints.Inputs, nil
-}
-
-// areDisjoint reports whether the recorded inputs are known, and none of them is among the others.
-func areDisjoint(recorded, others []string) bool {
-	return len(recorded) > 0 && !slices.ContainsFunc(others, func(input string) bool { return slices.Contains(recorded, input) })
+	if last.Fingerprints != nil {
+		inputs = slices.Clone(last.Fingerprints.Inputs)
+	}
+	remains, err := keptRemains(ctx, c, pipeline)
+	for _, r := range remains {
+		inputs = append(inputs, r.Inputs...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(inputs))), err
 }

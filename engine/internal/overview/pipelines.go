@@ -69,29 +69,32 @@ func UsersOf(ctx context.Context, c *client.Client, topic string) (readers, writ
 			readers = append(readers, name)
 		}
 	}
-	writers, err = WritersOf(ctx, c.Cluster(), topic, nil)
+	writers, err = withOutputs(ctx, c.Cluster(), names, func(o *outputs.Outputs) bool { return o.Writes(topic) })
 	return readers, writers, err
 }
 
-// WritersOf returns the pipelines whose sinks can write a topic, without asking for those in except.
-func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except []string) (writers []string, _ error) {
+// WritersOf returns the pipelines of which any version could write a topic, without asking for those in except.
+func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except []string) ([]string, error) {
 	names, err := Pipelines(ctx, cluster)
 	if err != nil {
 		return nil, fmt.Errorf("list the pipelines: %w", err)
 	}
-	for _, name := range names {
-		if slices.Contains(except, name) {
-			continue
-		}
+	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })
+	return withOutputs(ctx, cluster, names, func(o *outputs.Outputs) bool { return o.MayHaveWritten(topic) })
+}
+
+// withOutputs returns those of the pipelines whose outputs pass a test.
+func withOutputs(ctx context.Context, cluster client.Cluster, pipelines []string, passes func(*outputs.Outputs) bool) (found []string, _ error) {
+	for _, name := range pipelines {
 		described, err := describedOutputs(ctx, cluster, name)
 		if err != nil {
 			return nil, err
 		}
-		if described.HasFamilyOf(topic) || slices.ContainsFunc(described.Sinks, func(s outputs.Sink) bool { return s.Topic == topic }) {
-			writers = append(writers, name)
+		if passes(described) {
+			found = append(found, name)
 		}
 	}
-	return writers, nil
+	return found, nil
 }
 
 // Writes returns the topics that a pipeline's sinks name. It returns none if their description is missing or hidden.

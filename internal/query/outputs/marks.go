@@ -131,6 +131,7 @@ func Succeed(ctx context.Context, c *client.Client, last, next []byte, rewinds R
 	if err != nil { // as at the first run
 		before = None("")
 	}
+	o.inheritTargets(before)
 	for i := range o.Sinks {
 		s := &o.Sinks[i]
 		s.Rewinds = rewinds[s.Topic]

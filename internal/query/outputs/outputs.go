@@ -46,8 +46,10 @@ type Outputs struct {
 	Charts   []dsl.Chart `json:"charts"`
 	// Copies lists the sinks that write each table of a database to a topic.
 	Copies []Copy `json:"copies,omitempty"`
-	// Families holds the prefixes of the sinks whose rows choose their topics.
-	Families []string `json:"families,omitempty"`
+	// Families holds the prefixes of the sinks whose rows choose their topics, and FormerTopics the topics whose sinks
+	// an edit has removed. Both cover all versions of the pipeline, since the rows stay.
+	Families     []string `json:"families,omitempty"`
+	FormerTopics []string `json:"former_topics,omitempty"`
 	// Others maps each remaining component to what a topic sink for its rows would have in `from`, or to manyTables.
 	Others map[string]string `json:"others,omitempty"`
 	// Shared is set if several workers can share the pipeline. Each commits its own transaction.
@@ -137,9 +139,25 @@ func Of(g *dsl.Graph) *Outputs {
 	return o
 }
 
-// HasFamilyOf reports whether the rows of some sink can choose a topic.
-func (o *Outputs) HasFamilyOf(topic string) bool {
-	return slices.ContainsFunc(o.Families, func(prefix string) bool { return topicname.InFamily(topic, prefix) })
+// Writes reports whether a sink names a topic.
+func (o *Outputs) Writes(topic string) bool {
+	return slices.ContainsFunc(o.Sinks, func(s Sink) bool { return s.Topic == topic })
+}
+
+// MayHaveWritten reports whether any version of the pipeline could write a topic.
+func (o *Outputs) MayHaveWritten(topic string) bool {
+	inFamily := func(prefix string) bool { return topicname.InFamily(topic, prefix) }
+	return o.Writes(topic) || slices.Contains(o.FormerTopics, topic) || slices.ContainsFunc(o.Families, inFamily)
+}
+
+// inheritTargets adds the topics and families of the earlier versions.
+func (o *Outputs) inheritTargets(before *Outputs) {
+	o.Families = slices.Compact(slices.Sorted(slices.Values(slices.Concat(before.Families, o.Families))))
+	o.FormerTopics = slices.Clone(before.FormerTopics)
+	for _, s := range before.Sinks {
+		o.FormerTopics = append(o.FormerTopics, s.Topic)
+	}
+	o.FormerTopics = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(o.FormerTopics, o.Writes))))
 }
 
 func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
