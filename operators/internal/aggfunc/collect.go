@@ -28,7 +28,11 @@ func planCollect(arg columnar.Type, boxed bool) (*Plan, error) {
 	return &Plan{
 		Result: form.result, Words: 1, Blobs: 1, MayFail: true, Positions: true, KeepsValues: true,
 		OverTable: planTableList(form, false),
-		New:       func(p Location) Accumulator { return &collected{valueList: form.at(p)} },
+		New: func(p Location) Accumulator {
+			c := &collected{valueList: form.at(p)}
+			c.values.unhashed = true
+			return c
+		},
 	}, nil
 }
 
@@ -52,7 +56,7 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 	}
 	for j, s := range p.Slots {
 		row := p.Rows[j]
-		if arg.IsNull(int(row)) || c.first != nil && c.first.beaten[j] {
+		if c.first != nil && c.first.beaten[j] || arg.IsNull(int(row)) {
 			continue
 		}
 		offset := uint64(0)

@@ -17,6 +17,7 @@ type encodedValues struct {
 	columnar.Keys
 	schema   *columnar.Schema // of a value; needed only for lists and boxed objects
 	boxed    bool             // see Argument.Object
+	unhashed bool             // nothing reads Keys.Hash or calls earlier
 	boxes    *array.List
 	members  []int
 	encoder  columnar.KeyEncoder
@@ -54,7 +55,15 @@ func (v *encodedValues) of(p *Input, arg arrow.Array) {
 	}
 	v.cols[0] = arg
 	v.selected = columnar.Batch{Schema: v.schema, Cols: v.cols[:], Rows: arg.Len(), Sel: rows}
-	v.encoder.Encode(&v.selected, []int{0}, 1, &v.Keys)
+	v.encode([]int{0})
+}
+
+func (v *encodedValues) encode(columns []int) {
+	if v.unhashed {
+		v.encoder.EncodeValues(&v.selected, columns, &v.Keys)
+	} else {
+		v.encoder.Encode(&v.selected, columns, 1, &v.Keys)
+	}
 }
 
 // ofObjects encodes the members of each object as one key, so that objects sort by their first member.
@@ -63,7 +72,7 @@ func (v *encodedValues) ofObjects(boxes *array.List) {
 		v.members = append(v.members, len(v.members))
 	}
 	v.boxes, v.selected = boxes, columnar.Batch{Schema: v.schema, Cols: columnar.Elements(boxes), Rows: boxes.ListValues().Len()}
-	v.encoder.Encode(&v.selected, v.members, 1, &v.Keys)
+	v.encode(v.members)
 }
 
 // value is Key for an argument that may be boxed.

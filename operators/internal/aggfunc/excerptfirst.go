@@ -44,9 +44,12 @@ func newMemberOrder(columns []columnar.Column, args []string) (o memberOrder, ok
 
 // rank appends bytes that sort as the object does.
 func (o memberOrder) rank(dst, object []byte, _ int64) []byte {
-	for _, key := range o.keys {
-		member := object[columnar.KeyLen(object, o.kinds[:key.column]):]
-		member = member[:columnar.KeyLen(member, o.kinds[key.column:][:1])]
+	var member []byte
+	for k, key := range o.keys {
+		if k == 0 || key.column != o.keys[k-1].column {
+			member = object[columnar.KeyLen(object, o.kinds[:key.column]):]
+			member = member[:columnar.KeyLen(member, o.kinds[key.column:][:1])]
+		}
 		switch {
 		case key.onlyNull:
 			dst = append(dst, member[0])
@@ -103,8 +106,9 @@ type leader struct {
 func (f *firstEntry) findBeaten(p *Input, arg arrow.Array, values *encodedValues) {
 	f.beaten = append(f.beaten[:0], make([]bool, len(p.Rows))...)
 	var led [len(f.leaders)]bool
+	nulls := arg.NullN() > 0
 	for j, s := range p.Slots {
-		if arg.IsNull(int(p.Rows[j])) {
+		if nulls && arg.IsNull(int(p.Rows[j])) {
 			continue
 		}
 		f.rank = f.order.rank(f.rank[:0], values.value(p.Rows[j]), 0)
