@@ -306,14 +306,23 @@ func (b *Buffer) gatherSlow(src arrow.Array, sel []int32) {
 }
 
 func (b *Buffer) gatherBytes(off []int32, bytes []byte, sel []int32) {
-	size := 0
-	for _, i := range sel {
+	size, gaps := 0, int32(0)
+	for j, i := range sel {
 		size += int(off[i+1] - off[i])
+		gaps |= i - sel[0] - int32(j)
 	}
 	had, at := len(b.Off), len(b.Data)
 	b.Off = slices.Grow(b.Off, len(sel))[:had+len(sel)]
 	b.Data = slices.Grow(b.Data, size+wideCopy)[:at+size]
 	ends, to := b.Off[had:], b.Data[:at+size+wideCopy]
+	if gaps == 0 && len(sel) > 0 { // rows that follow each other, as the elements of lists often do
+		from := off[sel[0]]
+		copy(b.Data[at:], bytes[from:])
+		for j, end := range off[sel[0]+1:][:len(sel)] {
+			ends[j] = end - from + int32(at)
+		}
+		return
+	}
 	for j, i := range sel {
 		from, n := int(off[i]), int(off[i+1]-off[i])
 		if n <= wideCopy && from+wideCopy <= len(bytes) {

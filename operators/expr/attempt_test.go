@@ -23,7 +23,7 @@ var listForms = map[string][]string{
 		"INTS[1:]", "slice(INTS, @i % 3)", "sort(INTS)", "uniq(INTS)", "map(OBJECTS, {{a: <o @i>, b: <o @s>}.a})",
 		"flatten([INTS, [@i], nil])", "(INTS ?? INTS)", "(@b ? nil : INTS)", `(@b ? INTS : fail("no"))`, "flatten(map(OBJECTS, INTS))"},
 	"WORDS": {"words", `split(@s, ",")`, `split("a,b", "")`, "map(INTS, <i @s>)", "first(OBJECTS).tags", "find(OBJECTS, <o @b>).tags", "reverse(WORDS)", `["a", @s]`,
-		"split(@s, @s)", `split(@s, "")`, "flatten(map(OBJECTS, .tags))", "(@b ? WORDS : WORDS)"},
+		"split(@s, @s)", `split(@s, "")`, "flatten(map(OBJECTS, .tags))", "(@b ? WORDS : WORDS)", "flatten([WORDS, words])", "words[@i % 3:]"},
 	"@b": {"any(OBJECTS, <o @b>)", "all(OBJECTS, <o @b>)", "none(INTS, <i @b>)", "one(WORDS, <w @b>)", "any(flags, #)", "(@i in INTS)", "(@s in WORDS)",
 		"(INTS == nil)", "(INTS == INTS)", "(last(OBJECTS).at == nil)", "find(flags, not #)", "any(OBJECTS, any(.tags, <w @b>))",
 		"any(OBJECTS, let o = #; all(INTS, # < o.n or <i @b>))", "all(map(INTS, <i @b>), #)", "first([@b, @b])"},
@@ -96,6 +96,27 @@ func TestListColumnsEqualRows(t *testing.T) {
 	}
 	if compared < tries/2 {
 		t.Errorf("only %d of %d expressions ran on columns", compared, tries)
+	}
+}
+
+// Lists of text are copied in one piece or string by string, depending on their layout and the length of the strings.
+func TestTextListsEqualRows(t *testing.T) {
+	schema := mustSchema(t, "a [string]", "b [string]", "c [string|null]", "n int64")
+	d := &data{r: newRand(t)}
+	long := table(t, []string{`  a [string]  ["` + strings.Repeat("x", 20*maxCopiedText) + `"]  ["y"]`, `  b [string]  []  ["z"]`, `  c [string|null]  []  []`, `  n int64  1  2`})
+	for _, text := range []string{
+		"flatten([a, b])", "flatten([a, c])", "flatten([a[1:], b, a])", "flatten([flatten([a, b]), a])", "[a, b]",
+		"n > 0 ? a : b", "flatten([a, b])[1:]", "a[0:]", `filter(flatten([a, b]), # != "a")`,
+	} {
+		p, err := Compile(text, schema, Options{})
+		if err != nil || p.Mode() != Columns {
+			t.Fatalf("%s: %v, or not on columns", text, err)
+		}
+		e := p.New()
+		for rows := range 40 {
+			checkModes(t, p, e, d.batch(schema, rows))
+		}
+		checkModes(t, p, e, long)
 	}
 }
 

@@ -73,6 +73,7 @@ type Eval struct {
 	attempt
 	held     []vec // see hold
 	heldSels [][]int32
+	listText []byte // what collectTextLists has copied
 
 	// Of the row interpreter.
 	meter

@@ -119,6 +119,9 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 		lists, byRow = e.attemptColumns(sel)
 	}
 	direct := s.kind == kList && s.elem.kind == e.p.shape.elem.kind && !s.elem.kind.nested() && s.elem.kind != kAny
+	if direct && len(byRow) == 0 && e.n > 0 && len(e.rows(sel)) == e.n && w.copyAdjacentText(&lists, e.n) {
+		return w.column.Array(), nil
+	}
 	flat := hasFlatObjects(s, e.p.shape)
 	for _, i := range e.rows(sel) {
 		pad(int(i))
@@ -157,6 +160,39 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 	return w.column.Array(), nil
 }
 
+// copyAdjacentText fills the column in one piece, if the lists of all rows follow each other in text of Arrow's layout,
+// without nulls and within the limits. Otherwise it writes nothing, and returns false.
+func (w *listWriter) copyAdjacentText(lists *vec, rows int) bool {
+	elems := &lists.parts.of[0]
+	if lists.nulls != nil || lists.mask == 0 || !elems.isPlainText() {
+		return false
+	}
+	from, to := lists.parts.from[:rows], lists.parts.to[:rows]
+	first, end := from[0], from[0]
+	for i := range from {
+		if from[i] != end || to[i]-end > MaxSteps {
+			return false
+		}
+		end = to[i]
+	}
+	if first == end || 8*(rows+int(end-first))+int(elems.off[end]-elems.off[first]) > w.left {
+		return false
+	}
+	appendText(w.column.Elems[0], elems, first, end)
+	for _, end := range to {
+		w.column.Off = append(w.column.Off, end-first)
+	}
+	w.column.SetLen(rows)
+	return true
+}
+
+// appendText appends a range of the rows of v, for which isPlainText holds.
+func appendText(to *columnar.Buffer, v *vec, first, end int32) {
+	to.Off = appendShifted(to.Off, v.off[first:end+1], len(to.Data))
+	to.Data = append(to.Data, v.data[v.off[first]:v.off[end]]...)
+	to.SetLen(len(to.Off) - 1)
+}
+
 // copyScalars appends row i of lists, whose elements are scalars of the column's type. It returns false to leave
 // the row to write.
 func (w *listWriter) copyScalars(lists *vec, i int32) bool {
@@ -169,7 +205,13 @@ func (w *listWriter) copyScalars(lists *vec, i int32) bool {
 	}
 	elems, to := &lists.parts.of[0], w.column.Elems[0]
 	w.left -= 8 * int(1+end-j)
-	if elems.text != nil && elems.nulls == nil && elems.mask != 0 {
+	if elems.isPlainText() && j < end {
+		if w.left -= int(elems.off[end] - elems.off[j]); w.left < 0 {
+			return true
+		}
+		appendText(to, elems, j, end)
+		j = end
+	} else if elems.text != nil && elems.nulls == nil && elems.mask != 0 {
 		data, off := to.Data, to.Off
 		for _, s := range elems.text[j:end] {
 			if w.left -= len(s); w.left < 0 {
@@ -294,7 +336,13 @@ func (w *listWriter) writeOnlyObject(lists *vec, s *shape, i int32) bool {
 	w.left -= 8
 	for k := range s.fields {
 		f := &s.fields[k]
-		objects.parts.of[f.place].taggedAt(&w.member, f.kind, at)
+		member := &objects.parts.of[f.place]
+		if member.ints != nil && !member.isNull(at) {
+			w.left -= 8
+			w.column.Elems[f.column].AppendInt64(member.ints[at&member.mask])
+			continue
+		}
+		member.taggedAt(&w.member, f.kind, at)
 		if w.write(w.column.Elems[f.column], f.shape, &w.member) != nil { // the kinds agree, so only w.left can fail it
 			return true
 		}

@@ -65,6 +65,12 @@ func (e *Eval) collectLists(s *shape, sources []vec, which, at []int32) vec {
 	if !e.charge(0, total) {
 		total = 0
 	}
+	elems := partsAt(sources, 0)
+	if total > 0 && !slices.ContainsFunc(elems, func(v vec) bool { return !v.isPlainText() }) {
+		if out, ok := e.collectTextLists(sources, elems, which, at, total); ok {
+			return out
+		}
+	}
 	from, to := e.positions(e.n), e.positions(e.n)
 	elemWhich, elemAt := e.positions(total)[:0], e.positions(total)[:0]
 	for k, i := range at {
@@ -76,7 +82,45 @@ func (e *Eval) collectLists(s *shape, sources []vec, which, at []int32) vec {
 		}
 		to[k] = int32(len(elemAt))
 	}
-	return listVec(from, to, e.collect(s.elem, partsAt(sources, 0), elemWhich, elemAt))
+	return listVec(from, to, e.collect(s.elem, elems, elemWhich, elemAt))
+}
+
+// maxCopiedText is the mean length of strings up to which collectTextLists copies them. A view takes 16 bytes.
+const maxCopiedText = 32
+
+// collectTextLists is collectLists for elements in Arrow's layout without nulls, total in number. It copies the text of
+// each list in one piece, which costs less than a view of each string. ok is false if the strings are too long for that.
+func (e *Eval) collectTextLists(sources, elems []vec, which, at []int32, total int) (_ vec, ok bool) {
+	from, to := e.positions(e.n), e.positions(e.n)
+	off, data, start := append(e.positions(total + 1)[:0], 0), e.listText, len(e.listText)
+	for k, i := range at {
+		from[k] = int32(len(off) - 1)
+		var first, end int32
+		if i != absent {
+			first, end = sources[which[k]].bounds(i)
+		}
+		if first < end {
+			v := &elems[which[k]]
+			text := v.data[v.off[first]:v.off[end]]
+			if len(data)-start+len(text) > total*maxCopiedText {
+				return vec{}, false
+			}
+			off = appendShifted(off, v.off[first:end+1], len(data)-start)
+			data = append(data, text...)
+		}
+		to[k] = int32(len(off) - 1)
+	}
+	e.listText = data
+	return listVec(from, to, vec{mask: -1, off: off, data: data[start:]}), true
+}
+
+// appendShifted appends where the strings with the offsets off end, once their text is copied to the position at.
+func appendShifted(ends, off []int32, at int) []int32 {
+	shift := int32(at) - off[0]
+	for _, end := range off[1:] {
+		ends = append(ends, end+shift)
+	}
+	return ends
 }
 
 func (e *Eval) collectObjects(s *shape, sources []vec, which, at []int32) vec {

@@ -59,6 +59,10 @@ func (e *Eval) releaseHeld() {
 		toPool(&e.sels, at)
 	}
 	e.held, e.heldSels = e.held[:0], e.heldSels[:0]
+	e.listText = e.listText[:0]
+	if cap(e.listText) > maxKeptText {
+		e.listText = nil
+	}
 }
 
 // loadPart returns a list column, or one of its element columns, as a vec. s comes from columnShape.

@@ -55,6 +55,9 @@ func (v *vec) str(i int32) string {
 	return view(v.data, v.off[i], v.off[i+1])
 }
 
+// isPlainText reports whether v is a column of text in Arrow's layout without nulls.
+func (v *vec) isPlainText() bool { return v.off != nil && v.nulls == nil && v.mask != 0 }
+
 // scalarAt returns row i, which must not be null.
 func (v *vec) scalarAt(i int32) value {
 	switch {
