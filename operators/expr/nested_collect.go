@@ -92,7 +92,8 @@ const maxCopiedText = 32
 // each list in one piece, which costs less than a view of each string. ok is false if the strings are too long for that.
 func (e *Eval) collectTextLists(sources, elems []vec, which, at []int32, total int) (_ vec, ok bool) {
 	from, to := e.positions(e.n), e.positions(e.n)
-	off, data, start := append(e.positions(total + 1)[:0], 0), e.listText, len(e.listText)
+	off := append(e.positions(total + 1)[:0], 0)
+	data, start := e.listText, len(e.listText)
 	for k, i := range at {
 		from[k] = int32(len(off) - 1)
 		var first, end int32
