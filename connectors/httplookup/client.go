@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/urltemplate"
 	"github.com/millrace/millrace/internal/contract/permanent"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
@@ -47,8 +48,8 @@ func (e *endpoint) connect(dir string, concurrency int) (lookup.Client, error) {
 
 func (c *client) request(args []arrow.Array, row int) (lookup.Call, error) {
 	url := c.secrets.Get().url
-	values := url.values(args, row)
-	if _, err := url.fill(values); err != nil {
+	values := urltemplate.Values(args[:url.Len()], row)
+	if _, err := url.Fill(values); err != nil {
 		return nil, err
 	}
 	body, err := c.body(args, row)
@@ -77,7 +78,7 @@ func (c *client) body(args []arrow.Array, row int) (body []byte, err error) {
 // send makes one attempt, with the secrets of that moment.
 func (c *client) send(ctx context.Context, values []string, body []byte) (lookup.Answer, error) {
 	now := c.secrets.Get()
-	address, err := now.url.fill(values)
+	address, err := now.url.Fill(values)
 	if err != nil {
 		return nil, permanent.Mark(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/millrace/millrace/connectors/internal/urltemplate"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
@@ -59,18 +60,22 @@ type endpoint struct {
 
 // secrets holds the keys that a file can renew.
 type secrets struct {
-	url    *template
+	url    *urltemplate.Template
 	header http.Header
 }
 
 func plan(in operators.PlanInput) (_ *operators.Plan, err error) {
 	config := in.Config
 	e := &endpoint{maxAnswer: config.Get("max_answer").Int}
-	if e.secrets, err = netconf.PlanSecrets(config, place, planSecrets); err != nil {
+	if e.secrets, err = netconf.PlanSecrets(config, urltemplate.Place, planSecrets); err != nil {
 		return nil, err
 	}
-	if e.args, err = compileValues(config.Get("url"), in.Inputs[0]); err != nil {
+	values, err := urltemplate.Compile(config.Get("url"), in.Inputs[0])
+	if err != nil {
 		return nil, err
+	}
+	for _, p := range values {
+		e.args = append(e.args, lookup.Arg{Program: p, Required: true})
 	}
 	if err := e.planBody(config, in.Inputs[0]); err != nil {
 		return nil, err
@@ -78,7 +83,7 @@ func plan(in operators.PlanInput) (_ *operators.Plan, err error) {
 	if e.tls, err = netconf.PlanTLS(config); err != nil {
 		return nil, err
 	}
-	if e.tls.Set && !e.secrets.Get().url.encrypted {
+	if e.tls.Set && e.secrets.Get().url.Server.Scheme != "https" {
 		return nil, spec.Errorf(config.Get("tls").Pos, "url", "tls needs a url that begins with https://")
 	}
 	if e.answer, err = dsl.SchemaOf(config.Get("schema")); err != nil {
@@ -91,7 +96,7 @@ func plan(in operators.PlanInput) (_ *operators.Plan, err error) {
 }
 
 func planSecrets(config spec.Config) (s secrets, err error) {
-	if s.url, err = parseTemplate(config.Get("url")); err != nil {
+	if s.url, err = urltemplate.Parse(config.Get("url")); err != nil {
 		return s, err
 	}
 	s.header, err = netconf.PlanHeaders(config.Get("headers"), "lookup")

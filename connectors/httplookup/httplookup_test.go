@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/millrace/millrace/connectors/internal/urltemplate"
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
@@ -73,7 +74,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 
 func TestValuesStayText(t *testing.T) {
 	pass(t, `url: "`+serve(t, echo)+`/u/{id}/x?n={n + 1}&id={id}", schema: {got: string}`,
-		`{id: "a/b?c=d&e#f %2F+é", n: 1}, {id: "...", n: -2}, {id: "@x:1", n: 0}, {id: null, n: 1}, {id: "..", n: 1}, {id: "", n: 1}, {id: `+strings.Repeat("x", maxURLBytes)+`, n: 1}`,
+		`{id: "a/b?c=d&e#f %2F+é", n: 1}, {id: "...", n: -2}, {id: "@x:1", n: 0}, {id: null, n: 1}, {id: "..", n: 1}, {id: "", n: 1}, {id: `+strings.Repeat("x", urltemplate.MaxBytes)+`, n: 1}`,
 		`out: [
 		 {got: "GET /u/a%2Fb%3Fc%3Dd%26e%23f%20%252F%2B%C3%A9/x?n=2&id=a%2Fb%3Fc%3Dd%26e%23f%20%252F%2B%C3%A9"},
 		 {got: "GET /u/.../x?n=-1&id=..."}, {got: "GET /u/%40x%3A1/x?n=1&id=%40x%3A1"}, {got: null}],

@@ -3,6 +3,7 @@ package webhook
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ type answer struct {
 	retryAfter string
 	text       string
 	sent       *secrets // with the request
+	urlOfRows  bool     // the URL has values from the rows
 }
 
 func (a answer) String() string {
@@ -35,6 +37,9 @@ func (a answer) inDoubt() bool {
 // failure returns the outage or wrong setup that the answer shows, or nil if it judges the rows. overlaps is set if the
 // receiver may still be working on an earlier attempt.
 func (a answer) failure(overlaps bool) error {
+	if a.urlOfRows && slices.Contains([]int{http.StatusNotFound, http.StatusGone, http.StatusRequestURITooLong}, a.status) {
+		return nil // one row with an unknown value must not hold up all others
+	}
 	switch a.status {
 	case http.StatusConflict:
 		if overlaps || a.retryAfter != "" { // so receivers answer an Idempotency-Key that is in progress

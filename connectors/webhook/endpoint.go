@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/urltemplate"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/operators/spec"
@@ -34,14 +35,15 @@ type endpoint struct {
 
 // secrets holds the options that a file can renew.
 type secrets struct {
-	url    *url.URL
-	header http.Header
-	keys   signingKeys
+	url      *url.URL              // with a template, up to its first brace
+	template *urltemplate.Template // nil for a URL without braces
+	header   http.Header
+	keys     signingKeys
 }
 
 func planEndpoint(cfg spec.Config) (_ *endpoint, err error) {
 	e := &endpoint{timeout: cfg.Get("timeout").Duration}
-	if e.secrets, err = netconf.PlanSecrets(cfg, netconf.Server, planSecrets); err != nil {
+	if e.secrets, err = netconf.PlanSecrets(cfg, urltemplate.Place, planSecrets); err != nil {
 		return nil, err
 	}
 	if e.tls, err = netconf.PlanTLS(cfg); err == nil && e.tls.Set && e.secrets.Get().url.Scheme != "https" {
@@ -52,14 +54,35 @@ func planEndpoint(cfg spec.Config) (_ *endpoint, err error) {
 
 func planSecrets(cfg spec.Config) (_ *secrets, err error) {
 	s := &secrets{}
-	if s.url, err = url.Parse(cfg.Get("url").Text); err != nil || s.url.Hostname() == "" || s.url.Scheme != "http" && s.url.Scheme != "https" {
-		return nil, spec.Errorf(cfg.Get("url").Pos, "url", "url must begin with http:// or https:// and a host")
+	if err := s.parseURL(cfg.Get("url")); err != nil {
+		return nil, err
 	}
 	if s.header, err = netconf.PlanHeaders(cfg.Get("headers"), "sink", ownHeaders...); err != nil {
 		return nil, err
 	}
 	s.keys, err = parseKeys(cfg.Get("secret"))
 	return s, err
+}
+
+func (s *secrets) parseURL(v spec.Value) (err error) {
+	if strings.ContainsAny(v.Text, "{}") {
+		if s.template, err = urltemplate.Parse(v); err == nil {
+			s.url = s.template.Server
+		}
+		return err
+	}
+	if s.url, err = url.Parse(v.Text); err != nil || s.url.Hostname() == "" || s.url.Scheme != "http" && s.url.Scheme != "https" {
+		return spec.Errorf(v.Pos, "url", "url must begin with http:// or https:// and a host")
+	}
+	return nil
+}
+
+// address returns the URL of the rows that have these values.
+func (s *secrets) address(values []string) (string, error) {
+	if s.template == nil {
+		return s.url.String(), nil
+	}
+	return s.template.Fill(values)
 }
 
 // check connects and verifies the certificate. It sends no request, which a receiver could take for an event.
@@ -87,11 +110,15 @@ func (e *endpoint) check(ctx context.Context, env connectors.Env) error {
 }
 
 // post sends one request, and returns its answer.
-func (e *endpoint) post(ctx context.Context, client *http.Client, id, contentType string, body []byte) (answer, error) {
+func (e *endpoint) post(ctx context.Context, client *http.Client, values []string, id, contentType string, body []byte) (answer, error) {
 	ctx, cancel := netconf.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	s := e.secrets.Get()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url.String(), bytes.NewReader(body))
+	address, err := s.address(values)
+	if err != nil { // the URL has changed since the values were checked
+		return answer{}, &connectors.SetupError{Problem: err.Error(), Fix: "restore the former url until the waiting rows are delivered"}
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return answer{}, netconf.Failure(err)
 	}
@@ -104,7 +131,8 @@ func (e *endpoint) post(ctx context.Context, client *http.Client, id, contentTyp
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes)) // the status decides
-	return answer{status: resp.StatusCode, retryAfter: resp.Header.Get("Retry-After"), text: string(text), sent: s}, nil
+	return answer{status: resp.StatusCode, retryAfter: resp.Header.Get("Retry-After"), text: string(text),
+		sent: &secrets{url: req.URL, header: s.header}, urlOfRows: len(values) > 0}, nil
 }
 
 // repeatsSecret reports whether text holds a part of the URL or of a header that may be a credential.

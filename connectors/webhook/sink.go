@@ -2,13 +2,19 @@ package webhook
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"net/http"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/urltemplate"
 	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // overlapFor is how long a receiver is taken to be working on a request that it has not answered. After that, a
@@ -19,17 +25,27 @@ const overlapFor = 5 * time.Minute
 type sink struct {
 	env               connectors.Env
 	to                *endpoint
+	schema            *columnar.Schema // of the rows; in the outbox, the values of their URL follow
 	encoder           codec.Encoder
 	framing           framing
 	maxRows, maxBytes int
+	// gathers is set if a batch can take the rows of its URL from all of a delivery. Otherwise it ends at a row with another URL.
+	gathers bool
 
 	client    *http.Client // nil before the first delivery
 	notBefore time.Time    // by Retry-After
 	progress  progress
 
-	// The rows of the next request, and their text.
-	rows []row
-	text []byte
+	batches []*batch          // those that are open, oldest first
+	byURL   map[string]*batch // the same, by their encoded values
+	key     []byte            // scratch for byURL
+}
+
+// batch is the rows of the next request to one URL.
+type batch struct {
+	values []string // of the URL
+	rows   []row
+	text   []byte
 }
 
 // progress is what the attempts at one delivery have achieved, so that an outage repeats only the
@@ -42,7 +58,7 @@ type progress struct {
 	unanswered time.Time
 }
 
-// span is the rows of a request, by their numbers in the delivery.
+// span identifies a request by the numbers of its first and last row in the delivery.
 type span struct{ first, last int }
 
 // verdict is the receiver's last word on a request.
@@ -54,7 +70,7 @@ type verdict struct {
 type row struct {
 	id         connectors.RowID
 	number     int // in the delivery
-	begin, end int // in sink.text
+	begin, end int // in batch.text
 }
 
 // Deliver implements connectors.OutboxSink.
@@ -67,20 +83,26 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 		if err != nil {
 			return err
 		}
+		own, values := *b.Batch, b.Cols[len(s.schema.Columns):]
+		own.Schema, own.Cols = s.schema, b.Cols[:len(s.schema.Columns)]
 		for i := range int32(b.Rows) {
-			r := row{id: connectors.RowID{Offset: b.Offset, Row: i}, number: number, begin: len(s.text)}
+			to, err := s.batchOf(ctx, values, int(i), rowError)
+			if err != nil {
+				return err
+			}
+			r := row{id: connectors.RowID{Offset: b.Offset, Row: i}, number: number, begin: len(to.text)}
 			number++
-			if s.text, err = s.encoder.Encode(s.text, b.Batch, i); err != nil {
+			if to.text, err = s.encoder.Encode(to.text, &own, i); err != nil {
 				rowError(r.id, err)
 				continue
 			}
-			r.end = len(s.text)
-			if err := s.add(ctx, r, rowError); err != nil {
+			r.end = len(to.text)
+			if err := s.add(ctx, to, r, rowError); err != nil {
 				return err
 			}
 		}
 	}
-	return s.send(ctx, s.rows, rowError)
+	return s.flush(ctx, rowError)
 }
 
 // Close implements connectors.OutboxSink.
@@ -100,37 +122,73 @@ func (s *sink) begin(ctx context.Context, d connectors.Delivery) (err error) {
 	if s.progress.delivery != d.ID() {
 		s.progress = progress{delivery: d.ID(), verdicts: map[span]verdict{}}
 	}
-	s.rows, s.text = s.rows[:0], s.text[:0]
+	s.dropBatches()
 	return wait.For(ctx, time.Until(s.notBefore))
 }
 
-// add adds the row that was encoded last. If it does not fit, the rows before it are sent.
-func (s *sink) add(ctx context.Context, r row, rowError func(connectors.RowID, error)) error {
-	if len(s.rows) == s.maxRows || s.framing.size(len(s.rows)+1, r.end) > s.maxBytes {
-		if err := s.send(ctx, s.rows, rowError); err != nil {
+// batchOf returns the open batch for a row's URL, whose values are in columns.
+func (s *sink) batchOf(ctx context.Context, columns []arrow.Array, row int, rowError func(connectors.RowID, error)) (*batch, error) {
+	s.key = s.key[:0]
+	for _, column := range columns {
+		value := column.(*array.String).Value(row)
+		s.key = append(binary.AppendUvarint(s.key, uint64(len(value))), value...)
+	}
+	if b := s.byURL[string(s.key)]; b != nil {
+		return b, nil
+	}
+	if !s.gathers {
+		if err := s.flush(ctx, rowError); err != nil {
+			return nil, err
+		}
+	}
+	b := &batch{values: urltemplate.Values(columns, row)}
+	s.batches, s.byURL[string(s.key)] = append(s.batches, b), b
+	return b, nil
+}
+
+// flush sends the open batches.
+func (s *sink) flush(ctx context.Context, rowError func(connectors.RowID, error)) error {
+	defer s.dropBatches()
+	for _, b := range s.batches {
+		if err := s.send(ctx, b, b.rows, rowError); err != nil {
 			return err
 		}
-		s.rows, s.text = s.rows[:0], append(s.text[:0], s.text[r.begin:]...)
-		r.begin, r.end = 0, len(s.text)
 	}
-	s.rows = append(s.rows, r)
 	return nil
 }
 
-// send gets rows to the receiver or to rowError. It halves them while they are too large.
-func (s *sink) send(ctx context.Context, rows []row, rowError func(connectors.RowID, error)) error {
+func (s *sink) dropBatches() {
+	s.batches = nil
+	clear(s.byURL)
+}
+
+// add adds the row that was encoded last. If it does not fit, the rows before it are sent.
+func (s *sink) add(ctx context.Context, b *batch, r row, rowError func(connectors.RowID, error)) error {
+	if len(b.rows) == s.maxRows || s.framing.size(len(b.rows)+1, r.end) > s.maxBytes {
+		if err := s.send(ctx, b, b.rows, rowError); err != nil {
+			return err
+		}
+		b.rows, b.text = b.rows[:0], append(b.text[:0], b.text[r.begin:]...)
+		r.begin, r.end = 0, len(b.text)
+	}
+	b.rows = append(b.rows, r)
+	return nil
+}
+
+// send gets rows of b to the receiver or to rowError. It halves them while they are too large.
+func (s *sink) send(ctx context.Context, b *batch, rows []row, rowError func(connectors.RowID, error)) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	v, err := s.request(ctx, rows)
+	v, err := s.request(ctx, b, rows)
 	switch {
 	case err != nil:
 		return err
 	case v.tooLarge && len(rows) > 1:
-		if err := s.send(ctx, rows[:len(rows)/2], rowError); err != nil {
+		if err := s.send(ctx, b, rows[:len(rows)/2], rowError); err != nil {
 			return err
 		}
-		return s.send(ctx, rows[len(rows)/2:], rowError)
+		return s.send(ctx, b, rows[len(rows)/2:], rowError)
 	case v.rejection != nil:
 		for _, r := range rows {
 			rowError(r.id, v.rejection)
@@ -140,7 +198,7 @@ func (s *sink) send(ctx context.Context, rows []row, rowError func(connectors.Ro
 }
 
 // request posts rows, unless an earlier attempt has a verdict on them.
-func (s *sink) request(ctx context.Context, rows []row) (verdict, error) {
+func (s *sink) request(ctx context.Context, b *batch, rows []row) (verdict, error) {
 	sent := span{rows[0].number, rows[len(rows)-1].number}
 	if v, ok := s.progress.verdicts[sent]; ok {
 		return v, nil
@@ -149,7 +207,7 @@ func (s *sink) request(ctx context.Context, rows []row) (verdict, error) {
 		return verdict{}, err
 	}
 	id := fmt.Sprintf("%s-%d-%d", s.progress.delivery, sent.first, sent.last)
-	a, err := s.to.post(ctx, s.client, id, s.framing.contentType, s.framing.body(s.text, rows))
+	a, err := s.to.post(ctx, s.client, b.values, id, s.framing.contentType, s.framing.body(b.text, rows))
 	if err != nil || a.inDoubt() {
 		s.progress.unanswered = time.Now()
 	}

@@ -30,7 +30,7 @@ var sinkSpec = &connectors.SinkSpec{
 	Summary: "Posts rows to a webhook, at least once.",
 	Doc:     sinkDoc,
 	Fields: slices.Concat([]spec.Field{
-		{Name: "url", Type: spec.String, Primary: true, Required: true, Secret: true, Doc: "where to post"},
+		{Name: "url", Type: spec.String, Primary: true, Required: true, Secret: true, Doc: "where to post. Its path and query can hold expressions in braces"},
 		{Name: "headers", Type: spec.StringMap, Secret: true, Example: `{Authorization: "Bearer ${TOKEN}"}`, Doc: "headers of every request"},
 		{Name: "secret", Type: spec.String, Secret: true,
 			Doc: "signs the requests: `whsec_` and at least 24 bytes in base64. To rotate it, give both, separated by a space"},
@@ -49,6 +49,10 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	route, err := planRoute(in)
+	if err != nil {
+		return nil, err
+	}
 	format, ok := codec.Lookup(in.Format.Name)
 	if !ok {
 		return nil, spec.Errorf(in.Config.Pos, "unknown-format", "unknown format %q", in.Format.Name)
@@ -63,12 +67,16 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	outbox.MaxRows *= maxRequests / 2
 	outbox.MaxBytes *= maxRequests / 2
 	outbox.Layout = fmt.Sprintf("%s, %d rows and %d bytes a request", describe(in.Format), rows, size)
+	route.addTo(outbox, to)
 	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) {
 		encoder, err := newEncoder(env.Logger)
 		if err != nil {
 			return nil, err
 		}
-		return &sink{env: env, to: to, encoder: encoder, framing: framingOf(in.Format.Name, rows, encoder.Header()), maxRows: rows, maxBytes: size}, nil
+		return &sink{
+			env: env, to: to, schema: in.Schema, encoder: encoder, framing: framingOf(in.Format.Name, rows, encoder.Header()),
+			maxRows: rows, maxBytes: size, gathers: rows > 1 && route.keepsKeys, byURL: map[string]*batch{},
+		}, nil
 	}
 	return &connectors.SinkPlan{Guarantee: connectors.AtLeastOnce, Outbox: outbox, Check: to.check}, nil
 }
