@@ -45,7 +45,7 @@ func TestEveryWarningIsGiven(t *testing.T) {
 		all.WriteString(Lint(g).Error() + "\n")
 	}
 	elsewhere := []string{"sql-local-time", "own-table", "join-commit", "chart-range", "chart-rows", "chart-time", "chart-zone", "topic-settings", "partitions", "suspended", "keeps-windows", "sql-division", "sql-json-index", "sql-row-id", "state-unbounded",
-		"go-fields", "sql-join-order", "sql-join-pairs", "over-all", "literal-star", "edited-record", "cost-grows"} // other tests have the joins, charts, topics, windows, queries and edits
+		"go-fields", "sql-join-order", "sql-join-pairs", "over-all", "literal-star", "edited-record", "cost-grows", "topic-mismatch"} // other tests have the joins, charts, topics, windows, queries and edits
 	for rule := range warnings {
 		if !slices.Contains(elsewhere, rule) && !strings.Contains(all.String(), "["+rule+"]") {
 			t.Errorf("no good file is warned of with %s", rule)

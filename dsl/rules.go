@@ -95,6 +95,7 @@ var warnings = map[string]string{
 	"suspended":       "with `--connect`: a table of a database cannot be copied",
 	"test-value":      "a test has a value that its column cannot hold",
 	"topic-loop":      "rows can choose a topic that the pipeline reads",
+	"topic-mismatch":  "among several files: a source [does not fit](../guide/chains.md#check-the-files-together) the sink that writes its topic, in a column's name or type, the format, or table and stream",
 	"topic-settings":  "with `--connect`: a sink's topic is stricter than the topic that it forwards, or their settings cannot be read",
 	"unspreadable":    "`workers` is set, but one worker would do all the work",
 	"unused":          "nothing reads a component",

@@ -26,6 +26,7 @@ func Lint(t *term.Terminal, version string) *cobra.Command {
 		Use:   "lint FILE|FOLDER...",
 		Short: "Check pipelines and report all errors and warnings",
 		Long: `Check pipeline files, or all pipelines in a folder and below it; other YAML is skipped.
+A source whose topic another of these pipelines writes is compared with that sink.
 
 --connect also compares each source and sink with its external system, changes nothing there,
 and prints the statement that fixes a fault. For a source with "tables" it lists what would be
@@ -61,8 +62,11 @@ The exit status is 2 if there is an error; warnings do not change it.`,
 func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, output, version string) error {
 	var errs spec.Errors
 	all := []findings.Finding{}
-	for _, path := range paths {
-		g, err := pipefile.Load(t, path)
+	for _, file := range loadTogether(t, paths) {
+		g, err := file.graph, file.err
+		if err == nil {
+			t.Conceal(g.Hide)
+		}
 		if more != nil {
 			declareTables(ctx, err)
 		}
@@ -80,7 +84,7 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 			found, warnings = more(g)
 			tables, suspended = surveyTables(ctx, g)
 		}
-		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), addition.Warnings(g), warnings, suspended)
+		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), file.mismatches, addition.Warnings(g), warnings, suspended)
 		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)
 		kinds := findings.ByKind(g, warnings)
 		if output == "text" {
@@ -95,7 +99,7 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 			}
 		}
 		if output == "text" && found == nil {
-			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(findings.Count(kinds), "warning", "warnings"), "\n")
+			_ = style.Fprint(t, term.Printable(file.path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(findings.Count(kinds), "warning", "warnings"), "\n")
 		}
 	}
 	if err := printFindings(t, all, output, version); err != nil || len(errs) == 0 {
@@ -105,6 +109,31 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 		return errs
 	}
 	return term.Usagef("%s", term.Plural(len(errs), "error", "errors"))
+}
+
+// lintedFile is a pipeline file with its graph, or with the error of loading it.
+type lintedFile struct {
+	path       string
+	graph      *dsl.Graph
+	err        error
+	mismatches spec.Errors // between its sources and the sinks of the other files
+}
+
+// loadTogether loads files, and compares the valid ones with each other.
+func loadTogether(t *term.Terminal, paths []string) (files []*lintedFile) {
+	var valid []*lintedFile
+	var graphs []*dsl.Graph
+	for _, path := range paths {
+		f := &lintedFile{path: path}
+		if _, f.graph, f.err = pipefile.Read(t, path); f.err == nil {
+			valid, graphs = append(valid, f), append(graphs, f.graph)
+		}
+		files = append(files, f)
+	}
+	for i, found := range dsl.LintTopics(graphs) {
+		valid[i].mismatches = found
+	}
+	return files
 }
 
 // printFindings prints the outputs for programs.
