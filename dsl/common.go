@@ -59,6 +59,8 @@ var commonFields = []commonField{
 		Doc: "How rows get their event time and how the watermark advances."}, onSources},
 	{spec.Field{Name: "key", Type: spec.Names, Example: "ad",
 		Doc: "The columns that form the record key. Rows with the same key stay in order. `[]` states that the records have none."}, onSinks},
+	{spec.Field{Name: "max_age", Type: spec.Duration, Min: "1ms", Example: "10m",
+		Doc: "[Skips and counts](../guide/http.md#skip-old-alerts) the rows of a stream whose event time is older than this when they reach the sink, so that a replay alerts nobody."}, onSinks},
 	{spec.Field{Name: "on_error", Type: spec.Mapping, Scalar: "action", Fields: policyFields,
 		Doc: "What happens to a row that fails here."}, everywhere},
 	{spec.Field{Name: "parallelism", Type: spec.Int, Min: "1", Max: "1024",

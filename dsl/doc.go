@@ -29,7 +29,7 @@
 //   - Edges and planning: resolve.go, order.go, merge.go, plan.go, policies.go, errorport.go, forward.go, columns.go.
 //   - Implicit operators: align.go, gather.go, stages.go.
 //   - Tables and databases: table.go, changes.go, changefeed.go, database.go, used.go.
-//   - Event time and window results: eventtime.go, silence.go, dating.go, results.go, bywindow.go.
+//   - Event time and window results: eventtime.go, silence.go, dating.go, results.go, bywindow.go, maxage.go.
 //   - The verb sql, which package internal/sql lowers: sql*.go.
 //   - Variants of a graph, such as under the rules of an earlier release: copy.go, final.go, narrow.go, latecalls.go,
 //     legacy.go, fallback.go.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -110,6 +111,7 @@ type nodeDescription struct {
 	Lateness    string              `json:"lateness,omitempty"`
 	DecidesLate bool                `json:"decides_late,omitempty"`
 	LateRows    string              `json:"late_rows,omitempty"` // where they go
+	MaxAge      string              `json:"max_age,omitempty"`
 	Guarantee   string              `json:"guarantee,omitempty"`
 	Condition   string              `json:"condition,omitempty"` // what the guarantee rests on
 	OnError     string              `json:"on_error"`
@@ -146,6 +148,9 @@ func describe(g *Graph) *description {
 	}
 	for _, n := range g.Nodes {
 		d.Nodes = append(d.Nodes, describeNode(g, n))
+		if n.MaxAge > 0 {
+			d.Class = operators.Arrival.String()
+		}
 	}
 	return d
 }
@@ -187,6 +192,9 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 		d.Guarantee, d.Condition = n.Sink.Guarantee.String(), g.show(n.Sink.Condition)
 		d.Transactions = describeTransactions(g, n)
 		d.Forwards = describeForwarding(g, n)
+		if n.MaxAge > 0 {
+			d.MaxAge, d.Class = spec.DurationText(n.MaxAge), operators.Arrival.String()
+		}
 		for _, k := range n.Key {
 			d.Key = append(d.Key, k.Show())
 		}

@@ -96,6 +96,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	line("state", n.State)
 	line("keeps", n.Keeps)
 	line("clock", n.Clock)
+	line("max age", n.MaxAge)
 	line("class", classWords[n.Class])
 	if n.Lateness != "" {
 		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])

@@ -130,6 +130,8 @@ type Node struct {
 
 	// Key lists a sink's key columns, all of which exist. It is empty but not nil for `key: []`.
 	Key []spec.Value
+	// MaxAge is the age in event time beyond which a sink skips a row; 0 means no limit.
+	MaxAge time.Duration
 	// Forwards lists the topics whose records pass this node on their way to a sink with `forward`.
 	Forwards []string
 

@@ -35,6 +35,7 @@ type draft struct {
 	classes translate.Classes
 	before  []*draft // of an sql operator: its other parts, until insertParts
 
+	maxAgePos     spec.Pos
 	correction    correction
 	statesHistory bool // its `table` has `history`, true or false
 }
@@ -255,6 +256,8 @@ func (r *reader) commonValue(d *draft, name string, t *tree, v spec.Value) {
 		}
 	case "key":
 		d.Key = v.Names
+	case "max_age":
+		d.MaxAge, d.maxAgePos = v.Duration, v.Pos
 	case "on_error":
 		p := policy(*v.Sub)
 		d.own, d.ownPos = &p, v.Pos

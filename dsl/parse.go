@@ -181,6 +181,7 @@ func (r *reader) document(t *tree) {
 		nameKeyZones(r.graph)
 		carryResults(r.graph)
 		markByWindow(r.graph)
+		r.checkMaxAges()
 		r.charts(top.Get("charts"), t.get("charts"))
 	}
 }

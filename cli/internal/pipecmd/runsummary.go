@@ -112,6 +112,9 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 			}
 			fmt.Fprintf(w, "last error at %s: %s\n", at, g.Hide(n.LastError))
 		}
+		if n.TooOld > 0 {
+			fmt.Fprintf(w, "sink %s skipped %s older than max_age\n", n.Name, term.Quantity(n.TooOld, "row"))
+		}
 		if n.Outdated > 0 {
 			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/reference/event-time.md\n",
 				n.Name, term.Quantity(n.Outdated, "row"))
@@ -139,6 +142,7 @@ type nodeSummary struct {
 	Late              int64  `json:"late"`
 	Errors            int64  `json:"errors"`
 	Outdated          int64  `json:"outdated,omitempty"`
+	TooOld            int64  `json:"too_old,omitempty"`
 	LastError         string `json:"last_error,omitempty"`
 	LastErrorPosition string `json:"last_error_position,omitempty"`
 }
@@ -147,7 +151,7 @@ type nodeSummary struct {
 func logSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
 	var nodes []nodeSummary
 	for _, n := range s.Nodes {
-		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, n.Outdated, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
+		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, n.Outdated, n.TooOld, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
 	}
 	notes := []string{}
 	for _, reason := range why {

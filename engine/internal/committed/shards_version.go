@@ -54,6 +54,9 @@ func describeNode(w io.Writer, n *dsl.Node) {
 	}
 	describeRecord(w, n)
 	describeWaits(w, n)
+	if n.MaxAge > 0 {
+		fmt.Fprintf(w, "max age %d\n", n.MaxAge)
+	}
 	if n.Op != nil {
 		describeNotes(w, n.Op.Notes, "")
 	}

@@ -25,7 +25,7 @@
 //	task*       keyed operators; steps; lookups and joins; now() (task_clock*); queries, scans, forgetting windows
 //	watermark*  events for package eventtime; idle timers and requests; floors; bounds; late rows; the status
 //	failure*    poison rows; on_error and the error port; sinks' rejections; redriving dead letters
-//	sink*       writing streams and tables; watermark headers; forwarding records; side chains; the topic of late rows
+//	sink*       writing streams and tables; max_age; watermark headers; forwarding; side chains; the topic of late rows
 //	shard*      the link between shards; inlets; idle epochs; refitting an older version's rows
 //
 // Package eventtime decides all watermarks of splits. Its files have the rules for these mechanisms:

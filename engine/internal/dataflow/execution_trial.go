@@ -81,6 +81,7 @@ func (t *Script) copyGraph(of *dsl.Graph, sink func(*dsl.Node) connectors.AfterC
 			n.Source = &connectors.SourcePlan{Schema: n.Schema, New: func(connectors.Env, []string) (connectors.Source, error) { return src, nil }}
 		case dsl.Sink:
 			n.Schema = n.ChangeSchema()
+			n.MaxAge = 0 // a test must not depend on the clock
 			n.Sink = &connectors.SinkPlan{AfterCommit: func(connectors.Env) (connectors.AfterCommitSink, error) { return sink(original), nil }}
 		}
 		copies[original] = &n

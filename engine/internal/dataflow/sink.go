@@ -149,6 +149,7 @@ type sinkInput struct {
 	results *monitor.Sampler
 	spans   *spans.Task
 	failed  []int32 // rows of the current batch that the sink rejected
+	recent  []int32 // rows of the current batch that are within max_age
 
 	table        *tableRows // nil for a stream
 	streamLedger *ledger.Stream
@@ -172,6 +173,7 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	if err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
+	b = s.withoutOldRows(b) // after the ledger, which would take a provisional row that is not repeated for outdated
 	if b.Len() == 0 {
 		return nil
 	}

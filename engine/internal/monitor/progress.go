@@ -52,7 +52,7 @@ type Node struct {
 	inputs, outputs  []*Port // outputs omits the late and error ports
 	In, Late, Errors atomic.Int64
 	RedriveErrors    atomic.Int64 // the Errors of redriven dead letters, which on_error.max_rate ignores
-	Outdated         atomic.Int64 // see NodeStats
+	Outdated, TooOld atomic.Int64 // see NodeStats
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	own              operators.Counters
 	lastError        atomic.Pointer[rowErrorText]

@@ -88,6 +88,8 @@ type NodeStats struct {
 	// Outdated counts the rows that a stream's sink received when the input of an earlier run ended,
 	// and that the input read since has changed or removed. A stream cannot take them back.
 	Outdated int64
+	// TooOld counts the rows that a sink has skipped because of its max_age. They are not part of In.
+	TooOld int64
 
 	// BytesIn and BytesOut are as in EdgeStats, except that a source's input and a sink's output
 	// count encoded records where the connector provides their size.
@@ -191,7 +193,7 @@ func (p *Progress) measure() shardStats {
 func (st *Node) snapshot(n *dsl.Node) NodeStats {
 	times, tasks := st.Time.Total()
 	s := NodeStats{
-		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(),
+		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(), TooOld: st.TooOld.Load(),
 		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
 		StateBytes: st.StateBytes.Load(), StateKeys: st.StateKeys.Load(),
 		StateDiskBytes: st.StateDiskBytes.Load(), StateKeysOnDisk: st.StateKeysOnDisk.Load(),

@@ -140,6 +140,7 @@ func (s *NodeStats) add(o NodeStats) {
 	s.Late += o.Late
 	s.Errors += o.Errors
 	s.Outdated += o.Outdated
+	s.TooOld += o.TooOld
 	s.BytesIn += o.BytesIn
 	s.BytesOut += o.BytesOut
 	s.Tasks += o.Tasks

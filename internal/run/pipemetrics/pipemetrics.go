@@ -120,6 +120,9 @@ func collectNode(e emitter, node *dsl.Node, s engine.NodeStats) {
 	e.value(bytesOut, float64(s.BytesOut))
 	e.value(lateRows, float64(s.Late))
 	e.value(failedRows, float64(s.Errors))
+	if node.MaxAge > 0 {
+		e.value(tooOldRows, float64(s.TooOld))
+	}
 	e.value(tasks, float64(s.Tasks))
 	e.value(busy, s.Busy.Seconds())
 	e.value(idle, s.Idle.Seconds())
@@ -228,6 +231,7 @@ var (
 	bytesOut      = ofNode(counter, "out_bytes_total", "Size of the component's output: encoded records for a topic sink, otherwise an estimate.")
 	lateRows      = ofNode(counter, "late_rows_total", "Rows that reached the component too far behind the watermark.")
 	failedRows    = ofNode(counter, "failed_rows_total", "Rows that failed at the component, whatever on_error did with them.")
+	tooOldRows    = ofNode(counter, "too_old_rows_total", "Rows that a sink with max_age has skipped.")
 	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names, the partial_deliveries of a sink, and the stuck_seconds of a program's code.", "node", "counter")
 	stuckTime     = ofPipeline(counter, "stuck_seconds_total", "Time in calls of a program's code that have lasted over 30 s. counted_total has it by component.")
 	tasks         = ofNode(gauge, "tasks", "Tasks that run the component.")

@@ -52,7 +52,7 @@ func TestShardLabel(t *testing.T) {
 func TestScrape(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
-		g := &dsl.Graph{Name: "p", Nodes: []*dsl.Node{{}, {Op: &operators.Plan{Key: [][]string{{}}}}, {}}}
+		g := &dsl.Graph{Name: "p", Nodes: []*dsl.Node{{}, {Op: &operators.Plan{Key: [][]string{{}}}}, {MaxAge: s}}}
 		stats := engine.Stats{
 			Status: engine.StatusRunning, Epoch: 1, Aborts: 2, RowsIn: 3, LastCommit: time.UnixMilli(4500), Restored: 10, ToRestore: 50,
 			EpochDurations:  engine.Histogram{Count: 6, Sum: 7 * s, Buckets: []engine.Bucket{{UpTo: s, Count: 5}}},
@@ -63,7 +63,7 @@ func TestScrape(t *testing.T) {
 				{Name: "in", Kind: dsl.Source, In: 10, Out: 11, BytesIn: 12, BytesOut: 13, Errors: 14, Lag: engine.Lag{Known: true, Rows: 15, Time: 16 * s}, Watermark: time.Now().Add(-17 * s)},
 				{Name: "sums", Kind: dsl.Operator, Late: 20, Tasks: 21, Busy: 22 * s, Idle: 23 * s, Backpressured: 24 * s, StateBytes: 25, StateKeys: 26,
 					StateDiskBytes: 27, StateKeysOnDisk: 8, StateMisses: 28, StateEvictions: 29, StateStalled: 9 * s},
-				{Name: "sums", Kind: dsl.Sink, In: 30, Remote: engine.Remote{Reported: true, Outage: "down", BacklogBytes: 31, SnapshotRows: 8, SnapshotTotal: 40, RewrittenBytes: 33}},
+				{Name: "sums", Kind: dsl.Sink, In: 30, TooOld: 34, Remote: engine.Remote{Reported: true, Outage: "down", BacklogBytes: 31, SnapshotRows: 8, SnapshotTotal: 40, RewrittenBytes: 33}},
 			},
 		}
 		r := prometheus.NewPedanticRegistry()

@@ -119,6 +119,7 @@ type Node struct {
 	RateOut   float64   `json:"rows_out_per_second"`
 	Late      int64     `json:"late"`
 	Errors    int64     `json:"errors"`
+	TooOld    int64     `json:"too_old,omitempty"`
 	Busy      float64   `json:"busy"`
 	Waiting   float64   `json:"waiting"`
 	Watermark time.Time `json:"watermark,omitzero"`
@@ -215,7 +216,7 @@ func DelaysOf(delays []engine.Delay) (all []Delay) {
 
 // NodeOf returns a node's counters, without rates and errors.
 func NodeOf(s engine.NodeStats, keyed bool) Node {
-	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: s.In, RowsOut: s.Out, Late: s.Late, Errors: s.Errors, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
+	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: s.In, RowsOut: s.Out, Late: s.Late, Errors: s.Errors, TooOld: s.TooOld, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
 	if s.Remote.Reported && s.Remote.BacklogBytes >= 0 {
 		n.Backlog = &s.Remote.BacklogBytes
 	}

@@ -107,8 +107,13 @@ function nodeFigures(page, { id, kind }) {
     ["Rows out", (n) => (kind === "sink" ? flowFigure() : flowFigure(n.rows_out_per_second, n.rows_out))],
     ["Busy", (n) => noted(percent(n.busy), `${percent(n.waiting)} waiting`)],
     ["Watermark", (n) => timeFigure(n.watermark)],
-    ["Errors", (n) => noted(countLink(n.errors, errors), `and ${compact(n.late)} late`)],
+    ["Errors", (n) => noted(countLink(n.errors, errors), leftOut(n))],
   ]);
+}
+
+/** @param {NodeStats} n */
+function leftOut(n) {
+  return n.too_old ? `and ${compact(n.too_old)} too old` : `and ${compact(n.late)} late`;
 }
 
 /** @returns {Figures<Required<NodeStats>>} */
