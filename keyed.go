@@ -11,10 +11,12 @@ import (
 // Keyed registers a verb that keeps a State and a timer for each key. A node's keys are the fields of Config, and:
 //
 //	by        the key columns, which can be computed
+//	keep      whether a result has all columns of the row that it was emitted for; not with a Timer
 //	lateness  with event time, how far behind the watermark a row may arrive; later ones go to the port late
 //	expire    how long after its last row a key loses its state and its timer
 //
-// The fields of In are columns of the input. The output has the key columns, and then the fields of Out.
+// The fields of In are columns of the input. The output has the key columns, or with keep all of the input's, and
+// then the fields of Out. If Config has a field named keep, that key sets the field instead.
 // build is called when a pipeline is checked, and then for each instance, which runs on one goroutine.
 //
 // Without event time, rows come as they arrive and timers follow the clock; see [Process].
@@ -34,6 +36,7 @@ func Keyed[Config, In, State, Out any](name string, build func(Config) Process[I
 
 // Keyed2 is like [Keyed] with two inputs, each with its own struct and callback. A node reads
 // `from: {left: a, right: b}`. by names the key of both, unless right_by names that of the right one.
+// There is no keep, since the two inputs have different columns.
 func Keyed2[Config, Left, Right, State, Out any](name string, build func(Config) Process2[Left, Right, State, Out], opts ...Option) {
 	s, err := typed.Keyed2(name, apply(opts).summary, build)
 	if err == nil {

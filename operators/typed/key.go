@@ -51,7 +51,8 @@ type count struct {
 // Time returns the event time of the row or timer, in UTC. Without event time, a row has its time of arrival.
 func (k *Key[State, Out]) Time() time.Time { return time.UnixMicro(k.current().call.Time).UTC() }
 
-// Emit adds a result, which gets the key's columns and the event time of the call, if it has one.
+// Emit adds a result, which gets the key's columns and the event time of the call, if it has one. If the node has
+// keep, the result gets all columns of the call's row.
 func (k *Key[State, Out]) Emit(result Out) {
 	s := k.current()
 	s.result = result

@@ -22,7 +22,11 @@ var keyedFields = []spec.Field{
 		Doc: "how long after its last row a key loses its state and its timer; in event time, if the input has one"},
 }
 
-// Keyed returns the spec of a verb that runs a [Process] for each key. Its keys are by, lateness, expire and the
+// keepField is a key of the operators with one input, unless their Config has a field of that name.
+var keepField = spec.Field{Name: "keep", Type: spec.Boolean, Default: "false",
+	Doc: "whether a result has all columns of the row that it was emitted for, instead of only the key; not for an operator with a timer"}
+
+// Keyed returns the spec of a verb that runs a [Process] for each key. Its keys are by, keep, lateness, expire and the
 // fields of Config. build is called when a pipeline is checked, and then for each instance. The error names
 // the field whose type is not supported.
 func Keyed[Config, In, State, Out any](name, summary string, build func(Config) Process[In, State, Out]) (*operators.Spec, error) {
@@ -57,6 +61,10 @@ func completeSpec[Config, Left, Right, State, Out any](s *operators.Spec, build 
 		}
 	}
 	s.Fields, s.Plan = slices.Concat(s.Fields, v.config.Fields()), v.plan
+	v.offersKeep = s.Inputs == nil && !slices.ContainsFunc(s.Fields, func(f spec.Field) bool { return f.Name == keepField.Name })
+	if v.offersKeep {
+		s.Fields = slices.Insert(s.Fields, 1, keepField)
+	}
 	return s, nil
 }
 
@@ -68,6 +76,8 @@ type keyedVerb[Config, Left, Right, State, Out any] struct {
 	right  *bind.Row[Right]
 	state  *bind.State[State]
 	out    *bind.Row[Out]
+
+	offersKeep bool
 }
 
 // keyedNode is a use of a keyedVerb in a pipeline.
@@ -102,11 +112,22 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 	core.Custom = true
 	core.Results = v.out.Schema().Columns
 	core.NoTimers = checked.process.Timer == nil
+	core.Keep = v.offersKeep && in.Config.Get(keepField.Name).Bool
+	if core.Keep && !core.NoTimers {
+		e := spec.Errorf(in.Config.Get(keepField.Name).Pos, "plan", "%s has a timer, whose results have no row to keep", v.name)
+		e.Hint = fmt.Sprintf("remove keep, and give %T a field for each column that you need", *new(Out))
+		return nil, e
+	}
 	core.Caches = checked.process.CacheState && !v.state.Skips()
 	core.CouldCache = !checked.process.CacheState && !v.state.Skips()
 	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(n, ctx) }
 	core.State = describeState(core, v.state, checked.process.Migrate)
 	plan, err := core.Plan()
+	if err != nil && core.Keep {
+		e := spec.Errorf(in.Config.Get(keepField.Name).Pos, "duplicate", "%s: with the columns of the kept row, %v", v.name, err)
+		e.Hint = fmt.Sprintf("give that column another name before this operator, with rename or in by; or remove that field of %T", *new(Out))
+		return nil, e
+	}
 	if err != nil {
 		e := spec.Errorf(in.Config.Get("by").Pos, "duplicate", "%s: %v", v.name, err)
 		e.Hint = fmt.Sprintf("results have the key's columns already; remove that field of %T, or give the key another name, as in by: {key: id}", *new(Out))

@@ -35,7 +35,7 @@ func (o *operator) callRow(item int) error {
 		e.setLast(at)
 	}
 	e.words[repeatsWord] = 0
-	return o.applyCall(e, b.Traces.At(row))
+	return o.applyCall(e, row, b.Traces.At(row))
 }
 
 // callTimer fires a key's timer. endless is set if no row, watermark or expiry will ever stop the key's timers.
@@ -56,10 +56,10 @@ func (o *operator) callTimer(e entry, endless bool) error {
 		if o.run.open {
 			return nil
 		}
-		return o.results.failTimer(e, at, failure, o.out)
+		return o.failTimer(e, at, failure)
 	}
 	e.words[repeatsWord] = repeats
-	return o.applyCall(e, nil)
+	return o.applyCall(e, noRow, nil)
 }
 
 // discardIfFailed drops the results of a call that has failed, and reports whether the call has failed.
@@ -94,6 +94,9 @@ func (o *operator) callHandler(e entry, at int64, input int, row int32) (failure
 	} else {
 		failure = o.handler.Row(c, input, row)
 	}
+	if failure == nil && o.config.Keep {
+		failure = o.results.kept.check(row, o.handler.Len()-len(o.results.times))
+	}
 	if failure != nil {
 		return failure
 	}
@@ -114,7 +117,7 @@ func (o *operator) recoverPanic(failure *error) {
 }
 
 // applyCall stores the timer and state that a successful call has left in o.call, and records the call's results.
-func (o *operator) applyCall(e entry, trace []byte) error {
+func (o *operator) applyCall(e entry, row int32, trace []byte) error {
 	c := &o.call
 	// A timer that is set in the past fires at the call's time. But a timer that is already overdue, and waits for a
 	// backlog, must not be postponed by each row.
@@ -125,7 +128,7 @@ func (o *operator) applyCall(e entry, trace []byte) error {
 		}
 	}
 	if n := o.handler.Len(); n > len(o.results.times) {
-		return o.results.extend(n, e, c.Time, trace)
+		return o.results.extend(n, e, row, c.Time, trace)
 	}
 	return nil
 }

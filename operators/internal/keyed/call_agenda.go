@@ -44,7 +44,15 @@ func (a *agenda) isRefused(item int) bool { return a.refused != nil && a.refused
 func (o *operator) runAgenda(a agenda) (done int, err error) {
 	a.table = o.entries.At(0)
 	o.agenda = a
-	if done, err = o.makeCalls(); err != nil {
+	keeps := o.config.Keep && a.rows != nil
+	if keeps {
+		o.results.kept.begin(&a.batches[0])
+	}
+	done, err = o.makeCalls()
+	if keeps && err == nil {
+		err = o.results.flush(o.handler, o.out)
+	}
+	if err != nil {
 		return 0, err
 	}
 	o.reportRefused(done)

@@ -63,7 +63,7 @@ func (o *operator) makeCalls() (done int, err error) {
 		} else {
 			done, err = o.callNext(done)
 		}
-		if err == nil && len(o.results.times) >= resultRows {
+		if err == nil && o.results.exceed(resultRows-1) {
 			err = o.results.flush(o.handler, o.out)
 		}
 	}
@@ -111,7 +111,7 @@ func (o *operator) tryRun(from int) (next, calls int, err error) {
 	r := &o.run
 	err = o.openRun()
 	for next = from; calls < r.limit && next < len(o.agenda.slots); calls++ {
-		if err != nil || r.failed || o.stopped || r.bytes > maxRunBytes || len(o.results.times) > maxRunCalls {
+		if err != nil || r.failed || o.stopped || r.bytes > maxRunBytes || o.results.exceed(maxRunCalls) {
 			break
 		}
 		if calls > 0 && o.expiresNext(next) { // expiry deletes the stored state, which undoRun could not restore

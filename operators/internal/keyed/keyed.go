@@ -66,7 +66,7 @@ type Handler interface {
 	// Len returns the number of results, and Truncate drops all but the first n.
 	Len() int
 	Truncate(n int)
-	// Emit appends the results' columns to b, which has their keys and times, and emits it.
+	// Emit appends the results' columns to b, which has their times and their keys or rows, and emits it.
 	Emit(b *columnar.Batch, out operators.Output) error
 }
 
@@ -116,16 +116,20 @@ type Input struct {
 
 // columns returns the columns that the operator needs.
 func (in Input) columns() []columnar.Column {
-	return slices.DeleteFunc(slices.Clone(in.Schema.Columns), func(c columnar.Column) bool {
-		return !slices.Contains(in.By.Names, c.Name) && !slices.Contains(in.Reads, c.Name)
-	})
+	return slices.DeleteFunc(slices.Clone(in.Schema.Columns), func(c columnar.Column) bool { return !in.needs(c.Name) })
+}
+
+func (in Input) needs(column string) bool {
+	return slices.Contains(in.By.Names, column) || slices.Contains(in.Reads, column)
 }
 
 // Config describes an operator. Durations are microseconds.
 type Config struct {
-	Verb     string
-	Inputs   []Input           // whose keys have the same types; the first names them in the output
-	Results  []columnar.Column // the columns that the Handler adds to the keys
+	Verb    string
+	Inputs  []Input           // whose keys have the same types; the first names them in the output
+	Results []columnar.Column // the columns that the Handler adds to the keys
+	// Keep puts a result's whole row in the place of its keys. It needs one input, and NoTimers.
+	Keep     bool
 	Lateness int64
 	Expire   int64 // 0 means never
 	ByClock  bool  // the input has no event time
@@ -142,22 +146,27 @@ type Config struct {
 // Plan returns the operator's plan, to which the caller adds Keeps, and to whose StateLayout it appends.
 // It fails if two columns of the output have one name.
 func (c Config) Plan() (*operators.Plan, error) {
-	keys := c.keyColumns()
-	output, err := columnar.NewSchema(slices.Concat(keys, c.Results)...)
+	front := c.keyColumns()
+	if c.Keep {
+		front = c.Inputs[0].Schema.Columns
+	}
+	output, err := columnar.NewSchema(slices.Concat(front, c.Results)...)
 	if err != nil {
 		return nil, err
 	}
-	layout, err := newRowLayout(c.Inputs)
-	if err != nil {
+	if _, err := c.newRowLayout(nil).schema(); err != nil {
 		return nil, err
 	}
 	warned := new(atomic.Bool)
 	p := &operators.Plan{
 		Output: output, StateVersion: 1, StateLayout: c.Verb, MayFail: true, Positions: true, KeepsTraces: true,
-		Holds: func([][]string) operators.HeldRows { return rowbuffer.Audit(layout.buffer) },
+		Holds: func(wanted [][]string) operators.HeldRows { return rowbuffer.Audit(c.newRowLayout(wanted[0]).buffer) },
 		New: func() (operators.Operator, error) {
-			return &operator{config: c, warnedOfCopies: warned, waiting: newWaitingRows(layout), results: results{schema: output, keys: verb.NewBuffers(keys)}}, nil
+			return &operator{config: c, warnedOfCopies: warned, results: results{schema: output, keys: verb.NewBuffers(c.keyColumns())}}, nil
 		},
+	}
+	if c.Keep {
+		p.Through = verb.AllThrough(c.Inputs[0].Schema)
 	}
 	for _, in := range c.Inputs {
 		read := []string{}

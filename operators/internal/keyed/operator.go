@@ -84,7 +84,12 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 		o.run = run{cache: o.handler.(Cache), cached: map[statestore.Slot]int{}}
 		o.overflows = map[statestore.Slot]int{}
 	}
-	if err := o.waiting.open(ctx.State); err != nil {
+	if o.config.Keep {
+		if o.results.kept, err = newKeptRows(o.config.Inputs[0], ctx.WantedOf(0)); err != nil {
+			return err
+		}
+	}
+	if o.waiting, err = openWaitingRows(ctx.State, o.config.newRowLayout(ctx.WantedOf(0))); err != nil {
 		return err
 	}
 	if o.entries, err = ctx.State.Paged(entrySpace, entryLayout); err != nil {

@@ -19,27 +19,52 @@ const inputColumn = "= input"
 // the key's columns too, and a row has nulls in the other columns of the other inputs.
 type rowLayout struct {
 	inputs  []Input
-	schema  *columnar.Schema
 	key     []int
 	columns []map[int]int // by input and by column of schema: its index in the input
 	buffer  rowbuffer.Buffer
 }
 
-func newRowLayout(inputs []Input) (l *rowLayout, err error) {
-	l = &rowLayout{inputs: inputs, buffer: rowbuffer.Buffer{Space: rowSpace}}
-	for _, in := range inputs {
+// newRowLayout returns the layout for the columns that are wanted of the first input; see operators.Context.Wanted.
+func (c Config) newRowLayout(wanted []string) *rowLayout {
+	l := &rowLayout{inputs: c.Inputs, buffer: rowbuffer.Buffer{Space: rowSpace}}
+	for _, in := range c.Inputs {
 		l.add(in)
 	}
-	columns := slices.Clone(l.buffer.Needs)
+	if c.Keep {
+		l.keep(wanted)
+	}
+	if len(c.Inputs) > 1 {
+		l.buffer.Needs = nullable(l.buffer.Needs)
+	}
+	return l
+}
+
+func (l *rowLayout) schema() (*columnar.Schema, error) {
+	columns := nullable(l.buffer.Needs)
+	if len(l.inputs) > 1 {
+		columns = append(columns, columnar.Column{Name: inputColumn, Type: columnar.Type{Kind: columnar.Int64}})
+	}
+	return columnar.NewSchema(columns...)
+}
+
+func nullable(columns []columnar.Column) []columnar.Column {
+	columns = slices.Clone(columns)
 	for i := range columns {
 		columns[i].Type.Nullable = true
 	}
-	if len(inputs) > 1 {
-		l.buffer.Needs = columns
-		columns = append(columns, columnar.Column{Name: inputColumn, Type: columnar.Type{Kind: columnar.Int64}})
+	return columns
+}
+
+// keep adds the wanted columns that the Handler does not read. They come last, because rows without a position are
+// ordered by their values, and the Handler's order should not depend on what is read downstream.
+func (l *rowLayout) keep(wanted []string) {
+	in := l.inputs[0]
+	for _, c := range verb.Kept(in.Schema, wanted, nil) {
+		if !in.needs(c.Name) {
+			l.columns[0][len(l.buffer.Needs)] = in.Schema.Index(c.Name)
+			l.buffer.Needs = append(l.buffer.Needs, c)
+		}
 	}
-	l.schema, err = columnar.NewSchema(columns...)
-	return l, err
 }
 
 func (l *rowLayout) add(in Input) {
@@ -74,23 +99,23 @@ func (l *rowLayout) add(in Input) {
 type waitingRows struct {
 	*rowbuffer.Rows
 	*rowLayout
+	schema  *columnar.Schema
 	fillers [][]*columnar.Buffer // by input and by column of schema: the values for a column that the input lacks
 	views   []columnar.Batch     // by input
 	cols    []arrow.Array
 }
 
-func newWaitingRows(l *rowLayout) *waitingRows {
-	w := &waitingRows{rowLayout: l}
+func openWaitingRows(v *statestore.View, l *rowLayout) (w *waitingRows, err error) {
+	w = &waitingRows{rowLayout: l}
+	if w.schema, err = l.schema(); err != nil {
+		return nil, err
+	}
 	for _, in := range l.inputs {
-		w.fillers = append(w.fillers, verb.NewBuffers(l.schema.Columns))
+		w.fillers = append(w.fillers, verb.NewBuffers(w.schema.Columns))
 		w.views = append(w.views, columnar.Batch{Cols: make([]arrow.Array, len(in.Schema.Columns))})
 	}
-	return w
-}
-
-func (w *waitingRows) open(v *statestore.View) (err error) {
 	w.Rows, err = rowbuffer.Open(v, rowSpace, w.schema, w.key)
-	return err
+	return w, err
 }
 
 // put buffers rows of an input.

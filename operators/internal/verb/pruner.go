@@ -92,6 +92,11 @@ func (s *Pruner) Lacking(column int, values arrow.Array) bool {
 	return s.At[column] >= 0 && !s.full.Columns[column].Type.Nullable && values.NullN() > 0
 }
 
+// NotKept is the failure of a buffered row that lacks a column.
+func NotKept(column string) error {
+	return fmt.Errorf("the version of the pipeline that read this row did not keep its column %s, which nothing needed then", column)
+}
+
 // EmitWhole is like EmitValid, but a row also fails if it has a null in a column for which lacking
 // is true.
 func EmitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.Output, failed ...Failure) error {
@@ -99,7 +104,7 @@ func EmitWhole(b *columnar.Batch, lacking func(column int) bool, out operators.O
 		if !lacking(i) {
 			continue
 		}
-		cause := fmt.Errorf("the version of the pipeline that read this row did not keep its column %s, which nothing needed then", b.Schema.Columns[i].Name)
+		cause := NotKept(b.Schema.Columns[i].Name)
 		for row := range b.Selected() {
 			if values.IsNull(int(row)) {
 				failed = append(failed, Failure{row, cause})
