@@ -15,14 +15,18 @@ import (
 // window with rows, and counts are 0 there.
 func TestFillAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(3, 6) {
+	for round := range testseed.Size(4, 8) {
 		size := 100_000 + rng.Int64N(500_000)
 		span := size + rng.Int64N(6*size)
-		with := []string{"zero", "null", "previous"}[rng.IntN(3)]
+		with := []string{"zero", "null", "previous"}[min(round%4, 2)]
+		fill, previousSum := operatortest.Config{"with": with, "for": fmt.Sprintf("%dus", span)}, round%4 == 3
+		if previousSum {
+			fill["sums"] = "previous"
+		}
 		events := randomEvents(rng, 20+rng.IntN(100))
 		c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, eventSchema), OutOfOrder: 1 << 40,
 			Config: operatortest.Config{"by": "page", "window": operatortest.Config{"tumbling": fmt.Sprintf("%dus", size)},
-				"fill":    operatortest.Config{"with": with, "for": fmt.Sprintf("%dus", span)},
+				"fill":    fill,
 				"compute": operatortest.Map{{"n", "count()"}, {"kinds", "count_distinct(ad)"}, {"ad", "min(ad)"}, {"sum", "sum(1)"}}}}
 		type window struct {
 			page any
@@ -52,7 +56,10 @@ func TestFillAgainstNaiveModel(t *testing.T) {
 				}
 				line := values
 				if end > w.end {
-					line = map[string][]string{"zero": {"0", "0", "null", "0"}, "null": {"0", "0", "null", "null"}, "previous": {"0", "0", repeated(w), values[3]}}[with]
+					line = map[string][]string{"zero": {"0", "0", "null", "0"}, "null": {"0", "0", "null", "null"}, "previous": {"0", "0", repeated(w), "0"}}[with]
+				}
+				if previousSum {
+					line[3] = values[3]
 				}
 				c.Want = append(c.Want, fmt.Sprintf("%s %d %d %s @%d", show(w.page), end-size, end, strings.Join(line, " "), end-1))
 			}
@@ -73,6 +80,32 @@ func TestFillFaults(t *testing.T) {
 		config["compute"] = operatortest.Map{{"n", "count()"}}
 		_, err := operatortest.Case{Spec: aggregateSpec, Config: config, Schema: operatortest.Schema(t, "n: int64")}.TryPlan()
 		checkFault(t, want, err, want)
+	}
+}
+
+// Candles with gaps had a volume of 14.7 million for 10.3 million traded, since fill repeated the sum. A zero would
+// fail the candles' average price instead, so such a pipeline must choose.
+func TestFillAsksAboutSumsThatDivide(t *testing.T) {
+	for _, c := range []struct{ with, sums, formula, want string }{
+		{"previous", "", "sum(n * n) / sum(n)", "x may divide by a sum, which is 0 in a filled row"},
+		{"previous", "", "try(max(n) / (1.0 * sum(n)))", "x may divide by a sum"},
+		{"previous", "", "idiv(count(), sum(n))", "x may divide by a sum"},
+		{"zero", "previous", "sum(n)", "sums applies only to with: previous"},
+		{"previous", "", "sum(n) / 100", ""},
+		{"previous", "", "count() == 0 ? 0 : sum(n)", ""},
+		{"previous", "previous", "sum(n * n) / sum(n)", ""},
+		{"previous", "zero", "try(sum(n * n) / sum(n))", ""},
+	} {
+		fill := operatortest.Config{"with": c.with, "for": "1h"}
+		if c.sums != "" {
+			fill["sums"] = c.sums
+		}
+		_, err := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"), Config: operatortest.Config{
+			"window": operatortest.Config{"tumbling": "1m"}, "fill": fill, "compute": operatortest.Map{{"x", c.formula}}}}.TryPlan()
+		got := fmt.Sprint(err)
+		if accepted := strings.Contains(got, "only a pipeline runs"); c.want == "" && !accepted || !strings.Contains(got, c.want) {
+			t.Errorf("%v: %v", c, err)
+		}
 	}
 }
 

@@ -108,6 +108,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
+	if err := f.checkDivisions(compute); err != nil {
+		return nil, err
+	}
 	if emit == onChange {
 		compute.warnOfPercentiles("early result", "window", "unless windows stay small, use percentile, which estimates; or remove emit")
 		compute.warnOfReducedLists("early result", "window", "unless windows stay small, remove emit, so that each window has one result")
@@ -212,7 +215,7 @@ func resultSchema(compute spec.Value, by []columnar.Column, w window.Assigner, f
 	}
 	for i, column := range c.columns {
 		if f != nil {
-			column.Type = f.column(c.calls[i].plan, column.Type)
+			column.Type = f.column(c.calls[i], column.Type)
 		}
 		columns = append(columns, column)
 	}

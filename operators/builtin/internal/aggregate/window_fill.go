@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -14,13 +15,15 @@ import (
 )
 
 var fillFields = []spec.Field{
-	{Name: "with", Type: spec.Enum, Values: []string{"zero", "null", "previous"}, Default: "zero", Doc: "the computed values of a filled row: zero (null in non-numeric columns), null, or the key's previous non-null result. Counts are always zero, which identifies filled rows", Example: "previous"},
+	{Name: "with", Type: spec.Enum, Values: []string{"zero", "null", "previous"}, Default: "zero", Doc: "the computed values of a filled row: zero (null in non-numeric columns), null, or the key's previous non-null result. Counts are always zero, which identifies filled rows. Sums follow `sums`", Example: "previous"},
+	{Name: "sums", Type: spec.Enum, Values: []string{"zero", "previous"}, Default: "zero", Doc: "what `sum` gives in a filled row under `with: previous`. Zero suits amounts, which must not count twice; previous suits levels and ratios. It must be stated if an expression divides by a sum"},
 	{Name: "for", Type: spec.Duration, Doc: "how long to keep filling after a key's last non-empty window", Example: "1h"},
 }
 
 // fill configures the results of windows in which a key has no rows.
 type fill struct {
 	with string
+	sums spec.Value
 	span int64 // microseconds from the end of the last window with rows
 }
 
@@ -46,25 +49,50 @@ func planFill(v spec.Value, w window.Assigner) (*fill, error) {
 	case windows > window.MaxOverlap:
 		return nil, spec.Errorf(span.Pos, "range", "an idle key would get %d rows; the limit is %d", windows, window.MaxOverlap)
 	}
-	return &fill{with: v.Sub.Get("with").Text, span: length}, nil
+	f := &fill{with: v.Sub.Get("with").Text, sums: v.Sub.Get("sums"), span: length}
+	if f.sums.Set && f.with != "previous" {
+		return nil, spec.Errorf(f.sums.Pos, "fill-sums", "sums applies only to with: previous; remove it")
+	}
+	return f, nil
+}
+
+// checkDivisions refuses a sum that may be a divisor, unless `sums` is stated. Zero would fail the division, and the
+// previous sum would count twice in any other column.
+func (f *fill) checkDivisions(c *computation) error {
+	if f == nil || f.with != "previous" || f.sums.Set {
+		return nil
+	}
+	for _, e := range c.entries {
+		for _, call := range e.calls {
+			before := string([]rune(e.Value.Text)[:call.From])
+			if call.Name == aggfunc.Sum.Name && (strings.ContainsAny(before, "/%") || strings.Contains(before, "idiv")) {
+				err := spec.Errorf(e.Value.At(call.From), "fill-sums", "%s may divide by a sum, which is 0 in a filled row", e.Key)
+				err.Hint = "to repeat the ratio, add sums: previous to fill, and write each amount as count() == 0 ? 0 : sum(x); " +
+					"or add sums: zero, and put the division in try(...), which gives null"
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // column returns the type of a computed column that may be filled.
-func (f *fill) column(of *aggfunc.Plan, t columnar.Type) columnar.Type {
+func (f *fill) column(of call, t columnar.Type) columnar.Type {
 	t.Nullable = t.Nullable || f.with != "previous" && !f.zero(of)
 	return t
 }
 
 // zero reports whether a function's column is zero in empty windows. Counts always are,
 // which identifies filled rows.
-func (f *fill) zero(of *aggfunc.Plan) bool {
-	return of.Counts || f.with == "zero" && isNumber(of.Result.Kind)
+func (f *fill) zero(of call) bool {
+	zeroSum := f.with == "previous" && of.function == aggfunc.Sum && f.sums.Text == "zero"
+	return of.plan.Counts || (f.with == "zero" || zeroSum) && isNumber(of.plan.Result.Kind)
 }
 
 // warnings flags zero-filled columns that are neither counts nor sums.
 func (f *fill) warnings(c *computation) (found spec.Errors) {
 	for i, call := range c.calls {
-		if of := call.plan; f != nil && !of.Counts && f.zero(of) && call.function != aggfunc.Sum {
+		if f != nil && !call.plan.Counts && f.zero(call) && call.function != aggfunc.Sum {
 			w := spec.Errorf(call.pos, "fill-zero", "%s is 0 in empty windows, which looks like a real result", c.columns[i].Name)
 			w.Hint = "use with: null or with: previous in fill"
 			found = append(found, w)
@@ -81,7 +109,7 @@ func isNumber(k columnar.Kind) bool {
 func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfunc.Accumulator {
 	quiet := slices.Clone(accs)
 	for i, call := range c.calls {
-		if zero := f.zero(call.plan); zero || f.with != "previous" {
+		if zero := f.zero(call); zero || f.with != "previous" {
 			quiet[i] = zeroOrNull{accs[i], zero}
 		}
 	}
