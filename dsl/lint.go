@@ -200,10 +200,12 @@ func (l *linter) weakest(c operators.Class) {
 			if c == operators.Arrival {
 				meaning = "its results depend on when and in which order rows arrive, so a rerun can differ"
 			}
+			hint := ""
 			if c == operators.Arrival && n.Op.Lookup {
 				meaning = "it uses the table's current rows, so a rerun can differ if the table changes"
+				hint = asOfHint(n)
 			}
-			l.warn(n.Pos, "class", "operator %s makes the pipeline %s: %s", n.written(), classWords[c.String()], meaning)
+			l.warn(n.Pos, "class", "operator %s makes the pipeline %s: %s", n.written(), classWords[c.String()], meaning).Hint = hint
 			return
 		}
 	}

@@ -1,6 +1,9 @@
 package dsl
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // ownTable warns about a stream that is looked up in a table computed from it, if the results are not what that suggests.
 func (l *linter) ownTable(n *Node) {
@@ -28,6 +31,19 @@ func (l *linter) ownTable(n *Node) {
 		l.warn(n.Pos, "own-table", "%s joins the rows of %s with a table computed from them; if the input grows after a run, earlier rows keep their results", n.written(), source.Name).Hint =
 			"to have them updated, " + regular
 	}
+}
+
+// asOfHint names the exact form of a lookup whose table the operator `table` makes of a topic, or is "".
+func asOfHint(lookup *Node) string {
+	for _, table := range lookup.TableInputs() {
+		if table.Verb != "table" || table.PartOf != "" || len(table.Inputs[0]) != 1 {
+			continue
+		}
+		if source := table.Inputs[0][0].From; source != nil && source.Kind == Source && source.Verb == "topic" {
+			return fmt.Sprintf("to get the version of each row's time, give both sources an event_time, and %s table: {key: …, history: true} instead of the operator %s", source.Name, table.Name)
+		}
+	}
+	return ""
 }
 
 // ownTablePath returns a source that feeds both inputs of a lookup, or nil, and the operators that

@@ -41,7 +41,7 @@ func (j *join) temporal(e *emitter, left, right *rows) *joinTiming {
 	case !left.isStream():
 		unsupported(at, "AS OF with a table on the left", "remove it: a join of tables follows the changes of both")
 	case right.isStream():
-		unsupported(at, "AS OF on a stream", "give its source a table with a key")
+		unsupported(at, "AS OF on a stream", "give its source table: {key: …, history: true}, so that each row is a version of its key")
 	case left.time == "" && !now && !left.EventTime:
 		unsupported(at, "AS OF for a stream without event time", "give its source an event_time, or write AS OF proctime()"+left.arrivalHint())
 	case left.time != "" && !now && left.nameOf(j.asOf) != left.time:
@@ -64,7 +64,7 @@ func (j *join) checkAsOf(left, right, joined *rows) {
 	case j.asOf == nil:
 	case joined.Lookup && right.Dated && !j.asOfNow():
 		unsupported(j.asOf.Span, "AS OF a row's time on a table that keeps no versions",
-			"join a source that has table, such as a topic; or write AS OF proctime() for the current rows, which can be later ones")
+			"join a source that has table: {key: …, history: true}, such as a topic; or write AS OF proctime() for the current rows, which can be later ones")
 	case !joined.Lookup && left.time != "" && j.asOfNow():
 		unsupported(j.asOf.Span, "AS OF proctime() on a table with versions", "name "+left.timeInSQL())
 	}

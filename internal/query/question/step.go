@@ -109,7 +109,7 @@ func (p *planner) explain(err error) error {
 	case kind == diagnosis.ReadsClock:
 		fault.Hint = "for recent rows, set from to a duration ago such as -1h"
 	case kind == diagnosis.NestedKey:
-		fault.Hint = "group by a value from it, as in name: string(x)"
+		fault.Hint = "group by a value from it, as in name: string(x); or by the text of a map or list: string(json(x))"
 	}
 	if m := sqlAlias.FindStringSubmatch(it.name); m != nil {
 		fault.Hint = "write " + m[2] + ": " + m[1]

@@ -20,7 +20,7 @@ var foreignClauses = byFirstKey(map[string]string{
 	"natural":                          "name the columns: JOIN … USING (a, b)",
 	"semi join, left semi, right semi": "write WHERE EXISTS (SELECT …)",
 	"anti join, left anti, right anti": "write WHERE NOT EXISTS (SELECT …)",
-	"asof join, asof left, asof inner, asof right, asof full, left asof": "write JOIN … FOR SYSTEM_TIME AS OF the stream's event time",
+	"asof join, asof left, asof inner, asof right, asof full, left asof": "write JOIN … FOR SYSTEM_TIME AS OF the stream's event time, and give the second source table: {key: …, history: true}",
 	"any join, any left, any inner, any right, left any":                 "join a subquery with DISTINCT ON",
 	"positional join, paste join":                                        "join on row_number() OVER (ORDER BY …)",
 	"straight_join":                                                      "write JOIN",

@@ -119,7 +119,7 @@ func (r *Reader) keyOf(v spec.Value, schema *columnar.Schema, computable bool) K
 			r.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text)
 		case schema.Columns[i].Type.Nested():
 			e := r.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, schema.Columns[i].Type.Values())
-			e.Hint = "extract a value from it with map first"
+			e.Hint = nestedKeyHint(schema.Columns[i], computable)
 			diagnosis.WithKind(e, diagnosis.NestedKey)
 		default:
 			k.Columns = append(k.Columns, schema.Columns[i])
@@ -129,6 +129,18 @@ func (r *Reader) keyOf(v spec.Value, schema *columnar.Schema, computable bool) K
 		seen[name.Text] = true
 	}
 	return k
+}
+
+// nestedKeyHint tells how to group by a list, a map or JSON. computable is as for keyOf.
+func nestedKeyHint(c columnar.Column, computable bool) string {
+	if c.Type.Kind == columnar.JSON { // equal values can have different texts
+		return "extract a value from it with map first"
+	}
+	text := fmt.Sprintf("string(json(%s))", c.Name)
+	if computable {
+		return fmt.Sprintf("use its text, as in by: {name: '%s'}, or one of its values", text)
+	}
+	return fmt.Sprintf("use its text, or one of its values: put set: {name: '%s'} before this operator", text)
 }
 
 // String formats the key for a state layout.
