@@ -2,10 +2,13 @@ package millrace
 
 import (
 	"context"
+	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
+	"path/filepath"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/program"
@@ -23,7 +26,7 @@ type Pipeline struct{ worker *embedded.Worker }
 // Open checks the text of a pipeline file and opens its log, which by default runs in this process and listens on no port.
 // Mistakes are reported as by `millrace lint`, in a spec.Errors. The caller must Close the pipeline.
 func Open(yaml string, opts ...OpenOption) (*Pipeline, error) {
-	o := embedded.Options{File: unnamedFile}
+	o := embedded.Options{File: unnamedFile, ReadFile: dsl.ReadFile}
 	for _, set := range opts {
 		set(&o)
 	}
@@ -127,5 +130,13 @@ func Allow(policy StatePolicy) OpenOption { return func(o *embedded.Options) { o
 // Logger receives the messages of the pipeline and its log. By default slog.Default gets the warnings and errors.
 func Logger(logger *slog.Logger) OpenOption { return func(o *embedded.Options) { o.Logger = logger } }
 
-// Named sets the file name that errors give with their positions.
+// Named sets the file name that errors give with their positions. The paths in $use start at its folder, and without it
+// at the working directory.
 func Named(file string) OpenOption { return func(o *embedded.Options) { o.File = file } }
+
+// Files makes $use read from files, such as an embed.FS, and not from the disk.
+func Files(files fs.FS) OpenOption {
+	return func(o *embedded.Options) {
+		o.ReadFile = func(path string) ([]byte, error) { return fs.ReadFile(files, filepath.ToSlash(path)) }
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/millrace/millrace"
@@ -414,6 +415,28 @@ func TestOnlyOpenRunsApp(t *testing.T) {
 		out, status := command(t, yaml, "run", "-", "-q", "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")
 		if status != 1 || !strings.Contains(out, "app needs a Go program") {
 			t.Errorf("status %d: %s", status, out)
+		}
+	}
+}
+
+func TestOpenReadsUsedFiles(t *testing.T) {
+	const text = "{$use: lib/tenant.yaml, $with: {TENANT: acme}}"
+	files := fstest.MapFS{"pipelines/lib/tenant.yaml": {Data: []byte(
+		"pipeline: ${TENANT}\nsources: {in: {app: {}, schema: {shop: string}}}\nsinks: {out: {from: in, discard: {}}}")}}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	for _, options := range [][]millrace.OpenOption{
+		{millrace.Named("pipelines/acme.yaml"), millrace.Files(files)},
+		{millrace.Named(dir + "/pipelines/acme.yaml")},
+	} {
+		p, err := millrace.Open(text, options...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Close(); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 //
 // It is for tests and examples. It opens no connector, keeps everything in memory, and returns the same every time.
 func Try[Out, In any](yaml string, rows ...In) ([]Out, error) {
-	g, err := dsl.Parse(unnamedFile, []byte(yaml), dsl.Catalog{})
+	g, err := dsl.Parse(unnamedFile, []byte(yaml), dsl.Catalog{ReadFile: dsl.ReadFile})
 	if err != nil {
 		return nil, err
 	}

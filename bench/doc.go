@@ -34,7 +34,7 @@
 //	                         ordered.go, corrected.go, iceberg.go, go*.go
 //	latency and chains       latency.go, due.go, chain*.go
 //	large state              keys*.go, trial.go, manifest.go, uncache_*.go, growth.go, statelevel.go
-//	workers, little input    workers.go, trickle.go, folder.go, files.go, discovery.go, rewind.go
+//	workers, little input    workers.go, trickle.go, folder.go, files.go, discovery.go, rewind.go, lintfolder.go
 //	the console              charts.go, watch.go
 //	one node                 clients.go, node.go, nodeclient.go, wire.go, peer.go, sync*.go, idle.go, partitions.go,
 //	                         restart.go

@@ -49,6 +49,7 @@ var otherScenarios = []scenario{
 	{"idle", idle},
 	{"folder_idle", idleFolder},
 	{"discovery", discovery},
+	{"lint_folder", lintFolder},
 	{"many_files", manyFiles},
 	{"restart", restarts},
 	{"partitions", manyPartitions},

@@ -18,6 +18,8 @@ var borrowedKeys = []struct{ key, beside, hint string }{
 	{"interval", "within", "write within: 10m"},
 	{"interval", "every", "write every: 1m"},
 	{"interval", "aggregate", "an aggregate takes window: {tumbling: 1m}, and a join takes within: 10m"},
+	{useKey, "sources from format", "remove the quotes; in quotes it is a name"},
+	{"include", "sources from format", "write $use: 'FILE#KEY' for a value of another file"},
 	{"kafka", "topic sources", "a source or sink takes topic: NAME; name the cluster with millrace run --brokers HOST:PORT"},
 }
 

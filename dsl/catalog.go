@@ -20,9 +20,13 @@ type Catalog struct {
 	Formats []*codec.Format
 	// Getenv finds the value of ${NAME}; nil: os.LookupEnv.
 	Getenv func(name string) (string, bool)
+	// ReadFile reads a file that $use names, as the function ReadFile does. With nil, Load uses that function, and
+	// Parse refuses other files, since its text may come from anywhere.
+	ReadFile func(path string) ([]byte, error)
 
 	part  *pipelinePart // see ParseUpTo
 	files *secretFiles
+	used  usedFiles
 }
 
 // orDefault replaces nil fields with their defaults.
@@ -36,7 +40,7 @@ func (c Catalog) orDefault() Catalog {
 		c.Getenv = os.LookupEnv
 	}
 	if c.files == nil {
-		c.files = &secretFiles{}
+		c.files, c.used = &secretFiles{}, usedFiles{}
 	}
 	return c
 }

@@ -80,6 +80,7 @@ func looksLikeExpression(fields []spec.Field, t *tree) bool {
 // keys stores a mapping's values in given and reports unknown keys. It returns the fields that
 // those keys probably misspell.
 func (f *file) keys(fields []spec.Field, t *tree, what string, given map[string]*tree) map[string]bool {
+	t.unordered = true
 	misspelt := map[string]bool{}
 	for _, m := range t.entries {
 		if !slices.ContainsFunc(fields, func(fd spec.Field) bool { return fd.Name == m.key }) {

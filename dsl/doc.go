@@ -12,7 +12,8 @@
 //
 // # How it works
 //
-// Parsing turns the YAML into a tree with positions, and reads each source, operator and sink into a draft. It resolves
+// Parsing turns the YAML into a tree with positions, in which $use is resolved. It reads each source, operator and sink
+// into a draft. It resolves
 // the names in `from`, sorts the drafts, and has each verb plan its node from the schemas of its inputs. Later passes
 // insert implicit operators and prune columns. The method reader.document in parse.go calls the passes in order.
 //
@@ -24,6 +25,7 @@
 //   - Entry points and their result: parse.go, catalog.go, graph.go, upto.go.
 //   - YAML, positions and errors: file.go, tree.go, locate.go, yamlerrors.go, invisible.go, jsonescapes.go,
 //     borrowedkeys.go, rules.go.
+//   - Values from other files: use*.go.
 //   - Keys and values: node.go, common.go, config.go, value.go, scalars.go, schema.go, record.go, undeclared.go.
 //   - Variables and secrets: environment.go, literal.go, redact.go, secretfiles.go, logger.go.
 //   - Edges and planning: resolve.go, order.go, merge.go, plan.go, policies.go, errorport.go, forward.go, columns.go.

@@ -89,6 +89,9 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 	default:
 		msg = "the environment variable %s is not set"
 		hint = "set it, name a file with its value in " + name + fileSuffix + ", give a default as ${" + name + ":default}, or write ${{" + name + "}} for the literal text"
+		if f.usedAt != nil {
+			hint = "give it in $with, " + hint
+		}
 	}
 	t.bad = true
 	f.errorf(t.locate(utf8.RuneCountInString(t.text[:m[0]])), "environment", msg, name).Hint = hint

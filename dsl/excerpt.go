@@ -13,7 +13,7 @@ import (
 
 // YAML returns a node's definition as written, beginning on the line of n.Pos and without its
 // indentation. Variables are not expanded, and secrets appear as ***. An implicit operator has the
-// definition of the node that it serves.
+// definition of the node that it serves. If the pipeline has $use, << or x- keys, definitions are expanded and lack comments.
 func (g *Graph) YAML(n *Node) string { return g.excerpts[n.Pos] }
 
 // masked overwrites the runes of a secret, which keeps all positions valid. YAML forbids it.
@@ -43,11 +43,17 @@ func excerpts(text []byte, root *tree, secrets []*tree) map[spec.Pos]string {
 		secret.each(e.mask)
 	}
 	all := map[spec.Pos]string{}
+	for _, m := range root.components() {
+		all[m.pos] = e.cut(m)
+	}
+	return all
+}
+
+// components returns the sources, operators and sinks of a pipeline.
+func (t *tree) components() (all []member) {
 	for _, k := range []Kind{Source, Operator, Sink} {
-		if section := root.get(k.String() + "s"); section != nil {
-			for _, m := range section.entries {
-				all[m.pos] = e.cut(m)
-			}
+		if section := t.get(k.String() + "s"); section != nil {
+			all = append(all, section.entries...)
 		}
 	}
 	return all

@@ -43,11 +43,7 @@ func withParts(g *Graph) ([]byte, error) {
 	if w.errs != nil {
 		return nil, w.errs
 	}
-	var out bytes.Buffer
-	encoder := yaml.NewEncoder(&out)
-	encoder.SetIndent(2)
-	err = errors.Join(encoder.Encode(doc), encoder.Close())
-	return out.Bytes(), err
+	return encodeYAML(doc)
 }
 
 // unshared returns a copy of n without aliases, in styles that the library writes back with the same value.
@@ -157,7 +153,7 @@ func (w *rewriter) value(n *Node, v sql.Value) *yaml.Node {
 
 // text returns a scalar whose variables expand to the code. It reports one that cannot be written so.
 func (w *rewriter) text(n *Node, text translate.Text) *yaml.Node {
-	written := cmp.Or(text.Shown, variableForm.ReplaceAllStringFunc(text.Code, func(form string) string { return "${" + form[1:] + "}" }))
+	written := cmp.Or(text.Shown, escapeVariables(text.Code))
 	if text.Derived || w.expanded(written, true) != text.Code && w.expanded(written, false) != text.Code {
 		at := spanOf(text, n.part.Span)
 		e := spec.Errorf(n.query.locate(at.From), "environment", "other operators cannot express how %s depends on its variable", n.query.statement.Quote(at))
@@ -169,7 +165,7 @@ func (w *rewriter) text(n *Node, text translate.Text) *yaml.Node {
 
 // expanded returns what a file makes of a scalar.
 func (w *rewriter) expanded(text string, isExpression bool) string {
-	f := &file{getenv: w.g.getenv, files: w.g.files}
+	f := newFile("", nil, Catalog{Getenv: w.g.getenv, files: w.g.files})
 	t := &tree{shape: isScalar, text: text, locate: func(int) spec.Pos { return spec.Pos{} }}
 	f.substitute(t)
 	if isExpression && t.source != "" {
@@ -214,7 +210,7 @@ func yamlText(text string) *yaml.Node {
 	if _, err := strconv.Atoi(text); err == nil || text == "true" || text == "false" {
 		n.Tag = ""
 	}
-	if strings.ContainsFunc(text, invisible) || strings.Contains(text, "\n") || text == "<<" {
+	if strings.ContainsFunc(text, invisible) || strings.Contains(text, "\n") || isDirective(text) {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n

@@ -54,7 +54,7 @@ func parseWithFallback(name string, text []byte, catalog Catalog, rules Legacy) 
 		return nil, err
 	}
 	for _, f := range fallbacks {
-		if (f.integers || f.firstRows) && !bytes.Contains(text, []byte(sqlVerb)) {
+		if (f.integers || f.firstRows) && !bytes.Contains(text, []byte(sqlVerb)) && !bytes.Contains(text, []byte(useKey)) {
 			continue
 		}
 		if g := f.parse(name, text, catalog, rules, errs[0]); g != nil {

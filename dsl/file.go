@@ -4,6 +4,9 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -12,15 +15,21 @@ import (
 const (
 	maxFileBytes = 1 << 20
 	maxDepth     = 64
-	maxValues    = 100_000 // scalars, mappings and lists, aliases counted at each use
+	maxValues    = 100_000 // scalars, mappings and lists, aliases and used values counted at each use
 	maxTextBytes = 4 << 20 // of keys and scalars, likewise
 	maxErrors    = 200     // reported at once
 )
 
-// file holds a pipeline's text and the errors found in it.
+// file is the text of a pipeline, or of a file that it uses.
 type file struct {
-	name      string
-	lines     [][]rune // without line breaks
+	name   string
+	lines  [][]rune  // without line breaks
+	usedAt *spec.Pos // of the $use; nil for the pipeline's own file
+	*reading
+}
+
+// reading holds what the files of one pipeline share, such as the errors found in them.
+type reading struct {
 	getenv    func(string) (string, bool)
 	zone      *time.Location // the pipeline's
 	hidden    redactor
@@ -32,19 +41,39 @@ type file struct {
 
 	legacy  Legacy // see Graph.WithLegacy
 	partial bool   // see ParseUpTo
+
+	readFile func(string) ([]byte, error) // see Catalog.ReadFile
+	used     usedFiles
+	givers   []*scope // those with a $with
+	expanded bool     // the tree is not the file's text: it has had $use, << or x- keys
+
+	incomplete bool // see builder.fail
 }
 
-func newFile(name string, text []byte, getenv func(string) (string, bool)) *file {
-	f := &file{name: name, getenv: getenv, zone: time.UTC}
+func newFile(name string, text []byte, catalog Catalog) *file {
+	return &file{name: name, lines: splitLines(text), reading: &reading{
+		getenv: catalog.Getenv, zone: time.UTC, files: catalog.files, readFile: catalog.ReadFile, used: catalog.used,
+	}}
+}
+
+func splitLines(text []byte) (lines [][]rune) {
 	for line := range strings.SplitSeq(string(text), "\n") {
-		f.lines = append(f.lines, []rune(strings.TrimSuffix(line, "\r")))
+		lines = append(lines, []rune(strings.TrimSuffix(line, "\r")))
 	}
-	return f
+	return lines
+}
+
+// toUTF8 strips a byte order mark, and converts UTF-16.
+func toUTF8(text []byte) []byte {
+	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
+		return decoded
+	}
+	return text
 }
 
 // pos returns the position of a 1-based line and column.
 func (f *file) pos(line, col int) spec.Pos {
-	return spec.Pos{File: f.name, Line: line, Col: col}
+	return spec.Pos{File: f.name, Line: line, Col: col, UsedAt: f.usedAt}
 }
 
 // line returns line n (1-based), or nil if it is out of range.

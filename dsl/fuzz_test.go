@@ -41,7 +41,7 @@ func FuzzParse(f *testing.F) {
 		if !errors.As(err, &errs) {
 			t.Fatalf("not a list of faults: %v", err)
 		}
-		lines := newFile("", text, nil).lines
+		lines := splitLines(text)
 		for _, e := range errs {
 			if e.Pos.Line < 1 || e.Pos.Col < 1 || e.Pos.Line > len(lines)+1 {
 				t.Fatalf("a fault outside of the file, which has %d lines: %v", len(lines), e)

@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"crypto/sha256"
 	"math"
 	"slices"
 	"time"
@@ -33,12 +34,14 @@ type Graph struct {
 	Tests       []Test   // checked for names, not run
 	Charts      []Chart  // in the order of the file; no result depends on them
 	Variables   []string // the names of the environment variables in the file, sorted
+	Used        []string // the paths of the other files that $use has read, sorted
 
-	hidden   redactor            // see Hide
-	files    *secretFiles        // likewise; nil unless the graph was parsed
-	excerpts map[spec.Pos]string // see YAML
-	text     []byte              // of the file
-	getenv   func(string) (string, bool)
+	hidden    redactor            // see Hide
+	files     *secretFiles        // likewise; nil unless the graph was parsed
+	excerpts  map[spec.Pos]string // see YAML
+	text      []byte              // of the file, expanded if it takes values from elsewhere
+	getenv    func(string) (string, bool)
+	expansion [sha256.Size]byte // see SameExpansion
 
 	workersPos    spec.Pos    // of options.workers
 	chartWarnings spec.Errors // for Lint

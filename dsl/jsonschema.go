@@ -45,6 +45,7 @@ func JSONSchema(catalog Catalog) ([]byte, error) {
 		Sink.String():     catalog.nodeSchema(Sink),
 		"type":            typeSchema(),
 	}
+	s = allowUse(s)
 	out, err := json.MarshalIndent(s, "", "  ")
 	return append(out, '\n'), err
 }

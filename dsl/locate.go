@@ -66,6 +66,8 @@ func locator(f *file, n *yaml.Node) func(int) spec.Pos {
 	s.skipProperties()
 	value := []rune(n.Value)
 	switch {
+	case n.Style == verbatim:
+		s.wholeFile()
 	case n.Style&yaml.SingleQuotedStyle != 0:
 		s.quoted('\'')
 	case n.Style&yaml.DoubleQuotedStyle != 0:
@@ -118,6 +120,13 @@ func (s *scanner) skipProperties() {
 		for r = s.peek(); r == ' ' || r == '\t' || r == eol; r = s.peek() {
 			s.next()
 		}
+	}
+}
+
+// wholeFile reads every rune of the file as it is.
+func (s *scanner) wholeFile() {
+	for s.line, s.col = 1, 1; s.peek() != eof; s.next() {
+		s.emit(s.peek(), s.line, s.col)
 	}
 }
 

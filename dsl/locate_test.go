@@ -21,7 +21,7 @@ func random(t *testing.T) *rand.Rand {
 // each of its runes, the rune that stands at its place in the file.
 func locateAll(t *testing.T, text string) (value []rune, there []rune) {
 	t.Helper()
-	f := newFile("t.yaml", []byte(text), nil)
+	f := newFile("t.yaml", []byte(text), Catalog{})
 	var doc yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &doc); err != nil {
 		return nil, nil // the random scalar is not YAML in this form
@@ -106,7 +106,7 @@ func styled(rng *rand.Rand, expr string) string {
 // Offsets beyond the value, as an expression that ends too early has them, are
 // placed after its last rune.
 func TestLocateBehindTheEnd(t *testing.T) {
-	f := newFile("t.yaml", []byte("k: 'ab'\n"), nil)
+	f := newFile("t.yaml", []byte("k: 'ab'\n"), Catalog{})
 	var doc yaml.Node
 	if err := yaml.Unmarshal([]byte("k: 'ab'\n"), &doc); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -81,6 +82,7 @@ func (r *reader) node(k Kind, m member) {
 	d := &draft{Node: &Node{Name: m.key, Kind: k, Pos: m.pos}, fromPos: m.pos, verbPos: m.pos}
 	r.checkName(d)
 	t := m.value
+	t.unordered = true
 	if inherits(k, t) {
 		t = r.inherit(d, t)
 	}
@@ -151,6 +153,9 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 	d.options = verb.value
 	v, _ := r.catalog.verb(d.Kind, verb.key)
 	before := r.count
+	if d.query != nil {
+		r.quoteArguments(queryText(verb.value), syntax.Escaper)
+	}
 	d.Config = r.config(v.fields, verb.value, verb.pos, verb.key)
 	if d.query != nil && r.count == before && !verb.value.bad {
 		r.parseQuery(d, t)

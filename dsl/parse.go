@@ -1,24 +1,24 @@
 package dsl
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
-
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Load reads a pipeline file; "-" is standard input. It returns validation errors as
+// Load reads a pipeline file, and the files that it uses; "-" is standard input. It returns validation errors as
 // spec.Errors, in file order.
 func Load(path string, catalog Catalog) (*Graph, error) {
+	if catalog.ReadFile == nil {
+		catalog.ReadFile = ReadFile
+	}
 	in, name := io.Reader(os.Stdin), path
 	if path == "-" {
 		name = "<stdin>"
@@ -42,8 +42,10 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 // Parse reads a pipeline from text, using name as the file name in positions. It returns all
 // errors at once as spec.Errors. Nodes downstream of an invalid one are not checked, since
 // their input schema is unknown.
+//
+// The text can use other files only if the catalog has ReadFile. Their paths start at the folder of name.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
-	catalog = catalog.orDefault() // so that withLegacy has the same secretFiles
+	catalog = catalog.orDefault() // so that withLegacy has the same secrets and used files
 	g, err := parseWithFallback(name, text, catalog, Legacy{})
 	if err == nil {
 		text := slices.Clone(text)
@@ -54,11 +56,9 @@ func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
 
 func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, error) {
 	catalog = catalog.orDefault()
-	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
-		text = decoded // strip a byte order mark and convert UTF-16
-	}
+	text = toUTF8(text)
 	r := &reader{
-		file:    newFile(name, text, catalog.Getenv),
+		file:    newFile(name, text, catalog),
 		catalog: catalog,
 		graph:   &Graph{Path: name, files: catalog.files},
 		byName:  map[string]*draft{},
@@ -67,7 +67,6 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 
 		unknownPorts: map[*spec.Error]unknownPort{},
 	}
-	r.files = catalog.files
 	r.legacy, r.partial = legacy, catalog.part != nil
 	t := parseTree(r.file, text)
 	if t != nil {
@@ -81,8 +80,17 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 		return nil, r.sorted()
 	}
 	r.graph.Variables = slices.Compact(slices.Sorted(slices.Values(r.variables)))
-	r.graph.hidden, r.graph.excerpts = r.hidden, excerpts(text, t, r.secrets)
-	r.graph.text, r.graph.getenv = text, catalog.Getenv
+	r.graph.hidden, r.graph.getenv = r.hidden, catalog.Getenv
+	r.graph.Used, r.graph.expansion = slices.Sorted(maps.Keys(r.used)), hashExpansion(t)
+	if !r.expanded {
+		r.graph.text, r.graph.excerpts = text, excerpts(text, t, r.secrets)
+		return r.graph, nil
+	}
+	r.graph.excerpts = expandedExcerpts(t, r.secrets)
+	var err error
+	if r.graph.text, err = encodeYAML(t.node(nil)); err != nil {
+		return nil, fmt.Errorf("expand %s: %w", name, err)
+	}
 	return r.graph, nil
 }
 
@@ -115,9 +123,7 @@ func (r *reader) sorted() spec.Errors {
 }
 
 func sortByPosition(errs spec.Errors) {
-	slices.SortStableFunc(errs, func(a, b *spec.Error) int {
-		return cmp.Or(a.Pos.Line-b.Pos.Line, a.Pos.Col-b.Pos.Col)
-	})
+	slices.SortStableFunc(errs, func(a, b *spec.Error) int { return a.Pos.Compare(b.Pos) })
 }
 
 var pipelineName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
@@ -136,6 +142,7 @@ func (r *reader) document(t *tree) {
 	if r.catalog.part.hasPrompt() { // it may read nothing
 		fields[slices.Index(fieldNames(fields), "sources")].Required = false
 	}
+	r.quoteChartArguments(t.get("charts"))
 	top := r.config(fields, t, r.pos(1, 1), "")
 	r.head(top)
 	for _, k := range []Kind{Source, Operator, Sink} {

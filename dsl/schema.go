@@ -43,7 +43,7 @@ func (f *file) schema(field spec.Field, t *tree, what string) []spec.Entry {
 
 // SchemaOf returns the columns of a verb's field of the type spec.Schema. The error is a spec.Errors.
 func SchemaOf(v spec.Value) (*columnar.Schema, error) {
-	r := &reader{file: &file{}}
+	r := &reader{file: newFile("", nil, Catalog{})}
 	s := r.declaredSchema(v)
 	if r.count == 0 {
 		return settleUndeclared(s, true), nil

@@ -79,7 +79,7 @@ func (r *reader) parseQuery(d *draft, t *tree) {
 	if len(d.Name) > maxQueryName {
 		r.errorf(d.Pos, "name", "the name of an sql operator can have at most %d characters", maxQueryName).Hint = "shorten it; the names of its parts begin with it"
 	}
-	text := cmp.Or(t.get(sqlVerb).get("query"), t.get(sqlVerb))
+	text := queryText(t.get(sqlVerb))
 	q := d.query
 	q.config, q.locate = d.Config, text.locate
 	if text.source != "" {
@@ -92,6 +92,9 @@ func (r *reader) parseQuery(d *draft, t *tree) {
 	}
 	q.statement = statement
 }
+
+// queryText returns the SELECT in the value of the verb.
+func queryText(options *tree) *tree { return cmp.Or(options.get("query"), options) }
 
 // expand replaces the variables in a piece of a scalar's source. It conceals the whole piece, since a value may be no word of it.
 func (f *file) expand(t *tree, piece string) string {

@@ -69,7 +69,25 @@ func (u *updater) offset(p spec.Pos) int {
 	return at
 }
 
+// checkOwn returns an error if the expected rows have a part that a $use has brought in. Other tests may share it.
+func (c *ExpectedRows) checkOwn() error {
+	places := []spec.Pos{c.Old.Pos}
+	for _, row := range c.Old.Each {
+		places = append(append(places, row.Pos), row.Values...)
+		for _, m := range row.inline {
+			places = append(places, m.value.pos)
+		}
+	}
+	if i := slices.IndexFunc(places, func(p spec.Pos) bool { return p.UsedAt != nil }); i >= 0 {
+		return fmt.Errorf("%s: cannot update rows that come from the $use at %s; edit them by hand", places[i], places[i].UsedAt)
+	}
+	return nil
+}
+
 func (u *updater) change(c *ExpectedRows) error {
+	if err := c.checkOwn(); err != nil {
+		return err
+	}
 	for e, row := range c.Replace {
 		if err := u.values(c, e, row); err != nil {
 			return err

@@ -2,8 +2,10 @@ package dsl
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -28,7 +30,7 @@ func (s shape) String() string {
 }
 
 // tree is a YAML value with its position, the only view of the file that the rest of the package
-// uses. Aliases and environment variables are expanded; duplicate keys are reported and removed.
+// uses. Aliases, used values and variables are expanded; duplicate keys are reported and removed.
 type tree struct {
 	shape   shape
 	pos     spec.Pos
@@ -49,6 +51,9 @@ type tree struct {
 	sourceAt  func(int) spec.Pos
 	variables []variable
 	current   func() string // see spec.Value.Current
+
+	template  *tree // of a scalar with variables that $with sets: its text before that; see quoteArguments
+	unordered bool  // a mapping whose keys have fixed names, so that their order means nothing
 }
 
 // member is one key of a mapping.
@@ -75,20 +80,42 @@ func (t *tree) without(keys ...string) *tree {
 	return &rest
 }
 
-// parseTree parses the file's single YAML document. On failure it records why and returns nil.
+// parseTree parses a pipeline's file, and those that it uses. On failure it records why and returns nil.
 func parseTree(f *file, text []byte) *tree {
-	if len(text) > maxFileBytes {
-		f.errorf(f.pos(1, 1), "too-large", "the file exceeds the limit of %d bytes", maxFileBytes)
+	t := buildTree(f, text)
+	if t == nil || f.incomplete {
 		return nil
 	}
-	if !utf8.Valid(text) {
-		f.errorf(f.firstInvalid(text), "encoding", "this is not UTF-8")
+	if !f.partial { // its sinks may have had the variables
+		f.checkArguments()
+	}
+	return t
+}
+
+// buildTree is parseTree that also returns a tree with holes, where a $use has failed.
+func buildTree(f *file, text []byte) *tree {
+	if !f.checkText(text) {
 		return nil
 	}
+	doc := &document{path: filepath.Clean(f.name), root: parseYAML(f, text), text: text, lines: f.lines}
+	if doc.root == nil {
+		return nil
+	}
+	b := builder{f: f, left: maxValues, textLeft: maxTextBytes, filesLeft: maxTextBytes,
+		documents: map[string]*document{doc.path: doc}, indexes: map[*yaml.Node]map[string][]pair{}}
+	t := b.build(placed{doc.root, &scope{file: f, doc: doc, target: doc.path + "#"}}, 1)
+	if b.refused {
+		return nil
+	}
+	return t
+}
+
+// parseYAML parses a file's single YAML document. On failure it records why and returns nil.
+func parseYAML(f *file, text []byte) *yaml.Node {
 	decoder := yaml.NewDecoder(bytes.NewReader(translateJSONEscapes(text)))
 	doc, err := decodeNode(decoder)
 	if errors.Is(err, io.EOF) {
-		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
+		f.reportEmpty()
 		return nil
 	} else if err != nil {
 		f.explainYAML(err)
@@ -102,18 +129,17 @@ func parseTree(f *file, text []byte) *tree {
 		return nil
 	}
 	if len(doc.Content) == 0 {
-		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
+		f.reportEmpty()
 		return nil
 	}
-	if f.partial {
-		replaceSinks(doc.Content[0])
+	return doc.Content[0]
+}
+
+func (f *file) reportEmpty() {
+	e := f.errorf(f.pos(1, 1), "empty", "the file is empty")
+	if f.usedAt == nil {
+		e.Hint = "a pipeline begins with `pipeline: <name>`"
 	}
-	b := builder{f: f, left: maxValues, textLeft: maxTextBytes}
-	t := b.build(doc.Content[0], 1)
-	if b.refused {
-		return nil
-	}
-	return t
 }
 
 // decodeNode decodes one document. The library panics on some malformed input, which must not
@@ -147,35 +173,48 @@ func (f *file) firstInvalid(text []byte) spec.Pos {
 
 // builder turns the library's nodes into a tree within the limits.
 type builder struct {
-	f        *file
-	left     int // remaining budget of values
-	textLeft int // and of their bytes
-	refused  bool
+	f         *file
+	left      int // remaining budget of values
+	textLeft  int // and of their bytes
+	filesLeft int // and of the bytes of used files
+	refused   bool
+
+	documents map[string]*document // by path
+	indexes   map[*yaml.Node]map[string][]pair
 }
 
-func (b *builder) build(n *yaml.Node, depth int) *tree {
-	t := &tree{pos: b.f.pos(n.Line, n.Column)}
+func (b *builder) build(v placed, depth int) *tree {
+	t := &tree{pos: v.pos()}
 	t.written = t.pos
-	b.left, b.textLeft = b.left-1, b.textLeft-len(n.Value)
-	if b.left < 0 || b.textLeft < 0 || depth > maxDepth {
-		b.reject(t.pos, depth)
+	if !b.spend(t.pos, 1, len(v.Value), depth) {
 		return t
 	}
-	switch n.Kind {
-	case yaml.AliasNode:
-		expanded := b.build(n.Alias, depth+1)
+	if v.Kind == yaml.AliasNode {
+		expanded := b.build(placed{v.Alias, v.in}, depth+1)
 		expanded.pos = t.pos
 		return expanded
+	}
+	n, pairs := b.resolve(v, depth)
+	if n.Node == nil {
+		return t
+	} else if n.Kind != v.Kind { // the value of a $use
+		return b.build(n, depth)
+	}
+	switch n.Kind {
 	case yaml.MappingNode:
+		t.pos = n.pos()
 		t.shape, t.flow = isMapping, n.Style&yaml.FlowStyle != 0
-		b.mapping(t, n, depth)
+		if depth == 1 {
+			pairs = b.topLevel(pairs, v.in)
+		}
+		b.mapping(t, pairs, depth)
 	case yaml.SequenceNode:
 		t.shape, t.flow = isList, n.Style&yaml.FlowStyle != 0
 		for _, item := range n.Content {
 			if b.refused {
 				break
 			}
-			child := b.build(item, depth+1)
+			child := b.build(placed{item, n.in}, depth+1)
 			t.items = append(t.items, child)
 			t.bad = t.bad || child.bad
 		}
@@ -188,6 +227,25 @@ func (b *builder) build(n *yaml.Node, depth int) *tree {
 	return t
 }
 
+// topLevel returns those of a pipeline's keys that count.
+func (b *builder) topLevel(pairs []pair, in *scope) []pair {
+	kept := slices.DeleteFunc(pairs, func(p pair) bool { return strings.HasPrefix(p.name(), extensionPrefix) })
+	b.f.expanded = b.f.expanded || len(kept) < len(pairs)
+	if b.f.partial {
+		return replaceSinks(kept, in)
+	}
+	return kept
+}
+
+// spend takes values and bytes of text from the budgets, and reports whether the file is still within the limits.
+func (b *builder) spend(p spec.Pos, values, textBytes, depth int) bool {
+	b.left, b.textLeft = b.left-values, b.textLeft-textBytes
+	if b.left < 0 || b.textLeft < 0 || depth > maxDepth {
+		b.reject(p, depth)
+	}
+	return !b.refused
+}
+
 // reject reports once that the file is beyond the limits.
 func (b *builder) reject(p spec.Pos, depth int) {
 	if b.refused {
@@ -198,31 +256,30 @@ func (b *builder) reject(p spec.Pos, depth int) {
 		b.f.errorf(p, "too-deep", "values are nested deeper than %d levels here", maxDepth)
 		return
 	}
+	repeated := "aliases"
+	if b.f.expanded {
+		repeated = "aliases and used values"
+	}
 	if b.textLeft < 0 {
-		b.f.errorf(p, "too-large", "the file has more than %d bytes of text, aliases counted at each use", maxTextBytes)
+		b.f.errorf(p, "too-large", "the file has more than %d bytes of text, %s counted at each use", maxTextBytes, repeated)
 		return
 	}
-	b.f.errorf(p, "too-many-values", "the file has more than %d values, aliases counted at each use", maxValues)
+	b.f.errorf(p, "too-many-values", "the file has more than %d values, %s counted at each use", maxValues, repeated)
 }
 
-func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
+func (b *builder) mapping(t *tree, pairs []pair, depth int) {
 	first := map[string]spec.Pos{}
-	for i := 0; i+1 < len(n.Content) && !b.refused; i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
-		p := b.f.pos(key.Line, key.Column)
-		if key.Kind == yaml.AliasNode {
-			key = key.Alias
+	for _, written := range pairs {
+		if b.refused {
+			break
 		}
+		key, p := cmp.Or(written.key.Alias, written.key), written.pos()
 		switch b.textLeft -= 1 + len(key.Value); {
 		case b.textLeft < 0:
 			b.reject(p, depth)
 			continue
 		case key.Kind != yaml.ScalarNode:
 			b.f.errorf(p, "key", "a key must be a single word, not %s", map[yaml.Kind]shape{yaml.MappingNode: isMapping, yaml.SequenceNode: isList}[key.Kind])
-			t.bad = true
-			continue
-		case key.Tag == "!!merge" || key.Value == "<<" && key.Style == 0: // in quotes it is a name
-			b.f.errorf(p, "merge-key", "merge keys (<<) are not supported").Hint = "write the keys out, or use an alias for a whole value"
 			t.bad = true
 			continue
 		}
@@ -233,12 +290,12 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 		name := key.Value
 		if at := strings.IndexFunc(name, invisible); at >= 0 && key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 {
 			r, _ := utf8.DecodeRuneInString(name[at:])
-			b.f.reportInvisible(b.f.pos(p.Line, p.Col+utf8.RuneCountInString(name[:at])), r)
+			b.f.reportInvisible(written.value.in.pos(p.Line, p.Col+utf8.RuneCountInString(name[:at])), r)
 			name = strings.Join(strings.FieldsFunc(name, invisible), "")
 		}
 		first[key.Value] = p
-		m := member{name, p, b.build(value, depth+1)}
-		if t.flow && m.value.shape == isNull && b.afterComma(t, m) {
+		m := member{name, p, b.build(written.value, depth+1)}
+		if written.flow && m.value.shape == isNull && b.afterComma(t, m) {
 			continue
 		}
 		t.entries = append(t.entries, m)
@@ -275,16 +332,16 @@ func (b *builder) afterComma(t *tree, m member) bool {
 	return true
 }
 
-func (b *builder) scalar(t *tree, n *yaml.Node) {
+func (b *builder) scalar(t *tree, n placed) {
 	t.plain = n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) == 0
 	if t.plain && n.Tag == "!!null" {
 		t.shape, t.text = isNull, n.Value
 		return
 	}
 	t.shape, t.text = isScalar, n.Value
-	f := b.f
+	f := n.in.file
 	t.locate = lazily(func() func(int) spec.Pos {
-		if at := locator(f, n); at != nil {
+		if at := locator(f, n.Node); at != nil {
 			return at
 		}
 		return func(int) spec.Pos { return f.pos(n.Line, n.Column) }
@@ -293,7 +350,10 @@ func (b *builder) scalar(t *tree, n *yaml.Node) {
 	if t.plain {
 		f.checkInvisible(t)
 	}
-	f.substitute(t)
+	if !n.in.doc.literal {
+		b.insertArguments(t, n.in)
+		f.substitute(t)
+	}
 }
 
 // lazily defers building a locator until first use: most scalars never appear in a message.

@@ -37,6 +37,7 @@ type UpTo struct {
 // variables in them. The graph ends in RowsSink, and failed rows go to ErrorsSink unless their policy is to drop them.
 // Late rows are only counted, since they stay in the input. Errors of u's functions are returned as they are.
 func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error) {
+	catalog = catalog.orDefault() // so that each attempt has the same used files
 	catalog.part = &pipelinePart{UpTo: u}
 	g, err := parseWithFallback(name, text, catalog, Legacy{})
 	if err = cmp.Or(catalog.part.err, err); err != nil {
@@ -58,20 +59,12 @@ type pipelinePart struct {
 	err  error
 }
 
-// replaceSinks gives a document ErrorsSink in place of its sinks, charts and tests.
-func replaceSinks(top *yaml.Node) {
-	if top.Kind != yaml.MappingNode {
-		return
-	}
+// replaceSinks gives the keys of a pipeline ErrorsSink in place of its sinks, charts and tests.
+func replaceSinks(top []pair, in *scope) []pair {
 	var own yaml.Node
 	_ = yaml.Unmarshal([]byte("sinks: {"+ErrorsSink+": {from: errors, stdout: {}}}"), &own) // it is valid
-	kept := own.Content[0].Content
-	for pair := range slices.Chunk(top.Content, 2) {
-		if !slices.Contains([]string{"sinks", "charts", "tests"}, pair[0].Value) {
-			kept = append(kept, pair...)
-		}
-	}
-	top.Content = kept
+	kept := slices.DeleteFunc(top, func(p pair) bool { return slices.Contains([]string{"sinks", "charts", "tests"}, p.name()) })
+	return append(placed{own.Content[0], in}.pairs(), kept...)
 }
 
 // keepPart removes the nodes that do not lead to the part's end. They must be in order.

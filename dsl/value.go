@@ -256,6 +256,7 @@ func anyValue(t *tree) spec.Value {
 // expression expands an expression's variables and reports quoting mistakes that still parse
 // as valid YAML. The verb compiles the expression.
 func (f *file) expression(t *tree, what string) {
+	f.quoteArguments(t, expressionEscaper)
 	if t.source != "" && !t.bad && !t.lowered {
 		f.literals(t)
 		f.conceal(t)

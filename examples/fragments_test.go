@@ -26,6 +26,9 @@ func TestDocsPipelines(t *testing.T) {
 		if name == "docs/guide/recipes.md" {
 			continue // the engine's TestRecipes runs its blocks, each after the first
 		}
+		if name == "docs/guide/sharing.md" {
+			continue // TestDocsSharing makes a folder of its blocks
+		}
 		previous := ""
 		for _, block := range fenced.FindAllStringSubmatch(page, -1) {
 			label, text := block[1], block[2]

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,6 +68,8 @@ type Pos struct {
 	File string
 	Line int
 	Col  int
+	// UsedAt is the $use that has brought this part of File into the pipeline, or nil.
+	UsedAt *Pos
 }
 
 func (p Pos) String() string {
@@ -74,6 +77,19 @@ func (p Pos) String() string {
 		return p.File
 	}
 	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Col)
+}
+
+// Compare orders the positions of one pipeline as its expanded text does.
+func (p Pos) Compare(other Pos) int {
+	return slices.CompareFunc(p.chain(), other.chain(), func(a, b Pos) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })
+}
+
+// chain returns the uses that lead to p, from the pipeline's own file, and then p.
+func (p Pos) chain() []Pos {
+	if p.UsedAt == nil {
+		return []Pos{p}
+	}
+	return append(p.UsedAt.chain(), p)
 }
 
 // Value is a configuration value with its position. Only the fields for its Type are set.
@@ -165,8 +181,20 @@ type Error struct {
 
 type carrier = diagnosis.Carrier
 
+// Message returns Msg and, for an error in a used value, the places that use it.
+func (e *Error) Message() string {
+	var uses []string
+	for at := e.Pos.UsedAt; at != nil; at = at.UsedAt {
+		uses = append(uses, "used at "+at.String())
+	}
+	if uses == nil {
+		return e.Msg
+	}
+	return e.Msg + " (" + strings.Join(uses, ", ") + ")"
+}
+
 func (e *Error) Error() string {
-	s := e.Pos.String() + ": " + e.Msg
+	s := e.Pos.String() + ": " + e.Message()
 	if e.Hint != "" {
 		s += "; " + e.Hint
 	}

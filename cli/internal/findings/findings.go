@@ -24,7 +24,7 @@ type Finding struct {
 // Append appends errs with a severity, "error" or "warning".
 func Append(to []Finding, severity string, errs spec.Errors) []Finding {
 	for _, e := range errs {
-		to = append(to, Finding{e.Pos.File, e.Pos.Line, e.Pos.Col, severity, e.Rule, e.Msg, e.Hint})
+		to = append(to, Finding{e.Pos.File, e.Pos.Line, e.Pos.Col, severity, e.Rule, e.Message(), e.Hint})
 	}
 	return to
 }

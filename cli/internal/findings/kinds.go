@@ -30,9 +30,9 @@ func ByKind(g *dsl.Graph, warnings spec.Errors) (kinds []Kind) {
 			case w.Rule != k.First.Rule:
 				return false
 			case name != "" && areAlike(w, k.First, name, nodeAt(g, k.First.Pos)):
-				alike = append(alike, fmt.Sprintf("%s (line %d)", name, w.Pos.Line))
+				alike = append(alike, fmt.Sprintf("%s (%s)", name, lineOf(w.Pos)))
 			default:
-				k.More = append(k.More, w.Pos.String()+": "+Finding{Message: w.Msg, Hint: w.Hint}.text())
+				k.More = append(k.More, w.Pos.String()+": "+Finding{Message: w.Message(), Hint: w.Hint}.text())
 			}
 			return true
 		})
@@ -43,6 +43,14 @@ func ByKind(g *dsl.Graph, warnings spec.Errors) (kinds []Kind) {
 		kinds = append(kinds, k)
 	}
 	return kinds
+}
+
+// lineOf names the line of a position, and its file if that is a used one.
+func lineOf(p spec.Pos) string {
+	if p.UsedAt != nil {
+		return fmt.Sprintf("%s:%d", p.File, p.Line)
+	}
+	return fmt.Sprint("line ", p.Line)
 }
 
 // areAlike reports whether two warnings say the same about the nodes with these names. One message can have several
@@ -64,7 +72,7 @@ func Count(kinds []Kind) (n int) {
 
 // nodeAt returns the name of the last node that begins at or before a position, or "". A query's part has the query's name.
 func nodeAt(g *dsl.Graph, p spec.Pos) (name string) {
-	before := func(a, b spec.Pos) bool { return a.Line < b.Line || a.Line == b.Line && a.Col < b.Col }
+	before := func(a, b spec.Pos) bool { return a.Compare(b) < 0 }
 	var at spec.Pos
 	for _, n := range g.Nodes {
 		if before(at, n.Pos) && !before(p, n.Pos) && !strings.Contains(n.Name, ".") { // a dot marks a part of a node

@@ -125,7 +125,7 @@ func loadTogether(t *term.Terminal, paths []string) (files []*lintedFile) {
 	var graphs []*dsl.Graph
 	for _, path := range paths {
 		f := &lintedFile{path: path}
-		if _, f.graph, f.err = pipefile.Read(t, path); f.err == nil {
+		if _, f.graph, f.err = pipefile.Read(t, path, dsl.ReadFile); f.err == nil {
 			valid, graphs = append(valid, f), append(graphs, f.graph)
 		}
 		files = append(files, f)

@@ -23,7 +23,7 @@ func Explain(t *term.Terminal) *cobra.Command {
 			return dsl.Explain(c.OutOrStdout(), g, dsl.Format(format))
 		},
 	}
-	c.Flags().StringVarP(&format, "format", "o", format, "text, json, mermaid, or yaml: the file with each sql operator replaced by its parts")
+	c.Flags().StringVarP(&format, "format", "o", format, "text, json, mermaid, or yaml: the file with each $use expanded, and each sql operator replaced by its parts")
 	term.OneOf(c, "format", &format, "text", "json", "mermaid", "yaml")
 	return c
 }

@@ -13,12 +13,13 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
 )
 
-// pipelineText recognizes a pipeline by its name or, if that is missing, by a sink with an input.
+// pipelineText recognizes a pipeline by its name, by a $use for all of it or, if those are missing, by a sink with an input.
 // The keys alone would not do: Benthos has a mapping named pipeline, and Vector has sinks.
-var pipelineText = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*[^\s#{\[&]|^sinks:(?s:.*)\bfrom:|` +
-	`\A(?:\s|#.*|---)*\{\s*["']?pipeline["']?\s*:\s*[^\s{\[]`) // in flow style
+var pipelineText = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*[^\s#{\[&]|^\$use[ \t]*:|^sinks:(?s:.*)\bfrom:|` +
+	`\A(?:\s|#.*|---)*\{\s*(?:["']?pipeline["']?\s*:\s*[^\s{\[]|\$(?:use|with)\s*:)`) // in flow style
 
 // pipelineFiles expands folders recursively to the pipeline files in them.
 func pipelineFiles(args []string) ([]string, error) {
@@ -33,12 +34,22 @@ func pipelineFiles(args []string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if found = slices.DeleteFunc(found, func(path string) bool { return !isPipelineFile(path) }); len(found) == 0 {
+		if found = pipelinesAmong(found, nil); len(found) == 0 {
 			return nil, errNoPipelines(arg)
 		}
 		files = append(files, found...)
 	}
 	return files, nil
+}
+
+// pipelinesAmong returns those of a folder's YAML files that are pipelines. It includes those of running, the paths in use,
+// even if they no longer look like pipelines: a file that is half written has not been removed.
+func pipelinesAmong(paths, running []string) []string {
+	paths = slices.DeleteFunc(paths, func(path string) bool { return !slices.Contains(running, path) && !isPipelineFile(path) })
+	libraries, templates := dsl.Shared(paths, dsl.Catalog{ReadFile: dsl.ReadFile})
+	return slices.DeleteFunc(paths, func(path string) bool {
+		return slices.Contains(templates, path) || slices.Contains(libraries, path) && !slices.Contains(running, path)
+	})
 }
 
 func errNoPipelines(folder string) error {

@@ -1,7 +1,6 @@
 package pipecmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -184,7 +183,7 @@ func (s *supervisor) remove(ctx context.Context, j *job) {
 // update replaces a job with one for v, if there is a reason to and nothing speaks against it.
 func (s *supervisor) update(ctx context.Context, old *job, v *version, which restart) (*job, effect) {
 	was, phase, last := old.look()
-	same := v.err == nil && v.path == was.path && bytes.Equal(v.text, was.text) && which != restartAll
+	same := v.repeats(was, which)
 	fromScratch := s.fromScratch(was)
 	switch {
 	case same && (phase == running || last.err == nil && (which == restartFailed || fromScratch)):
@@ -214,7 +213,7 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, which res
 	if v.name != was.name {
 		s.admin.Remove(was.name)
 	}
-	s.prepareRestart(ctx, old, v, v.path+" has changed")
+	s.prepareRestart(ctx, old, v, v.files()+" has changed")
 	if phase != running || fromScratch {
 		was = nil
 	}
@@ -287,7 +286,11 @@ func (s *supervisor) refuse(ctx context.Context, v *version, why error, kept *ve
 	}
 	s.term.PrintError("rejected", why, "pipeline", name, "file", v.path)
 	if kept != nil {
-		advice := "fix or restore " + v.path + " before the process restarts, because the next one will not have the previous version"
+		files := v.path
+		if kept.path == v.path {
+			files = kept.files()
+		}
+		advice := "fix or restore " + files + " before the process restarts, because the next one will not have the previous version"
 		s.term.Warn("notice", "the change was not applied; keeping the previous version of "+name)
 		s.term.Warn("notice", advice)
 		recorded = advisedError{recorded, advice}

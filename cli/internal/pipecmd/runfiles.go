@@ -1,6 +1,7 @@
 package pipecmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
@@ -31,6 +33,26 @@ type version struct {
 	err      error               // why it cannot run
 }
 
+// files names what a version consists of, for messages.
+func (v *version) files() string {
+	if len(v.graph.Used) > 0 {
+		return v.path + " or a file that it uses"
+	}
+	return v.path
+}
+
+// repeats reports whether v is the pipeline that was is. If either uses other files only their expansions count, so that
+// an edit of a library replaces only the pipelines that it changes. Otherwise so does any edit, and any save with restartAll.
+func (v *version) repeats(was *version, which restart) bool {
+	switch {
+	case v.err != nil || v.path != was.path:
+		return false
+	case len(v.graph.Used)+len(was.graph.Used) > 0:
+		return v.graph.SameExpansion(was.graph)
+	}
+	return bytes.Equal(v.text, was.text) && which != restartAll
+}
+
 // fileSet is the argument of run: one pipeline file, or those of a folder.
 type fileSet struct {
 	term   *term.Terminal
@@ -39,6 +61,7 @@ type fileSet struct {
 	folder bool
 	stream bool         // standard input or a pipe, which can be read only once
 	saves  *watch.Files // nil without --watch
+	used   sync.Map     // the paths that any version has named in a $use
 }
 
 func newFileSet(t *term.Terminal, path, data string) *fileSet {
@@ -85,11 +108,21 @@ func (s *fileSet) watched() (paths []string) {
 	for _, path := range files {
 		paths = append(paths, path, path+allowSuffix)
 	}
+	for path := range s.used.Range {
+		paths = append(paths, path.(string))
+	}
 	return paths
 }
 
-// read reads the files. It includes those of running, the paths in use, even if they no longer look like
-// pipelines: a file that is half written has not been removed.
+// readUsed reads a file that a pipeline uses, and watches it from now on, even if it is missing.
+func (s *fileSet) readUsed(path string) ([]byte, error) {
+	if _, known := s.used.LoadOrStore(path, true); !known && s.saves != nil {
+		s.saves.Added(path)
+	}
+	return dsl.ReadFile(path)
+}
+
+// read reads the files. running has the paths in use.
 func (s *fileSet) read(running []string) (all []*version, err error) {
 	if !s.folder {
 		v := s.readFile(s.path)
@@ -99,10 +132,8 @@ func (s *fileSet) read(running []string) (all []*version, err error) {
 		return []*version{v}, nil
 	}
 	paths, err := yamlFiles(s.path, s.data)
-	for _, path := range paths {
-		if slices.Contains(running, path) || isPipelineFile(path) {
-			all = append(all, s.readFile(path))
-		}
+	for _, path := range pipelinesAmong(paths, running) {
+		all = append(all, s.readFile(path))
 	}
 	for _, path := range running {
 		if target, dangles := danglingLink(path); dangles {
@@ -130,7 +161,7 @@ func (s *fileSet) readFile(path string) *version {
 	if !s.stream {
 		v.absolute, _ = filepath.Abs(path) // the pipeline's status does without
 	}
-	if v.text, v.graph, v.err = pipefile.Read(s.term, path); v.err == nil {
+	if v.text, v.graph, v.err = pipefile.Read(s.term, path, s.readUsed); v.err == nil {
 		v.name = v.graph.Name
 		v.allowed, v.err = readAllowed(path, v.graph)
 	} else if m := nameLine.FindSubmatch(v.text); m != nil {

@@ -118,7 +118,7 @@ func (r *tester) updateTests(ctx context.Context, path string, g *dsl.Graph) (*d
 	if text, err = dsl.UpdateTests(text, changes); err != nil {
 		return nil, err
 	}
-	if _, err := dsl.Parse(path, text, dsl.Catalog{}); err != nil {
+	if _, err := dsl.Parse(path, text, dsl.Catalog{ReadFile: dsl.ReadFile}); err != nil {
 		return nil, fmt.Errorf("%s was not updated, because the new rows would make it invalid; edit them by hand: %w", path, err)
 	}
 	if err := os.WriteFile(path, text, 0o644); err != nil {

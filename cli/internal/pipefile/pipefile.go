@@ -16,7 +16,7 @@ import (
 
 // Load reads a pipeline file. It returns spec.Errors if invalid, a usage error if unreadable.
 func Load(t *term.Terminal, path string) (*dsl.Graph, error) {
-	_, g, err := Read(t, path)
+	_, g, err := Read(t, path, dsl.ReadFile)
 	if err == nil {
 		t.Conceal(g.Hide)
 	}
@@ -24,14 +24,15 @@ func Load(t *term.Terminal, path string) (*dsl.Graph, error) {
 }
 
 // Read is Load that also returns the file's text, and leaves it to the caller to conceal the pipeline's secrets.
-func Read(t *term.Terminal, path string) (text []byte, g *dsl.Graph, err error) {
+// It reads the files that the pipeline uses with readUsed.
+func Read(t *term.Terminal, path string, readUsed func(string) ([]byte, error)) (text []byte, g *dsl.Graph, err error) {
 	name, text, err := ReadText(t, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, term.Usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
 	} else if err != nil {
 		return nil, nil, term.Usage(err)
 	}
-	g, err = dsl.Parse(name, text, dsl.Catalog{})
+	g, err = dsl.Parse(name, text, dsl.Catalog{ReadFile: readUsed})
 	return text, g, err
 }
 

@@ -59,7 +59,7 @@ func (t *Terminal) PrintError(event string, err error, attrs ...any) {
 		return
 	}
 	for _, e := range errs {
-		t.writeErr(t.message(slog.LevelError, "diagnostic", e.Msg,
+		t.writeErr(t.message(slog.LevelError, "diagnostic", e.Message(),
 			"file", e.Pos.File, "line", e.Pos.Line, "col", e.Pos.Col, "rule", e.Rule, "hint", e.Hint))
 	}
 	t.writeErr(t.message(slog.LevelError, event, count, attrs...))

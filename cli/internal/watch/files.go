@@ -6,6 +6,7 @@ import (
 	"context"
 	"maps"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -28,11 +29,13 @@ const (
 // network and container mounts.
 type Files struct {
 	paths func() []string
-	seen  snapshot
+
+	mu   sync.Mutex
+	seen snapshot
 }
 
 // Paths watches the files that paths returns at each poll, from now on.
-func Paths(paths func() []string) *Files { return &Files{paths, stat(paths())} }
+func Paths(paths func() []string) *Files { return &Files{paths: paths, seen: stat(paths())} }
 
 // Inputs watches the files that g's sources read, including new matches of a pattern, from now on.
 func Inputs(g *dsl.Graph) *Files {
@@ -51,14 +54,33 @@ func Inputs(g *dsl.Graph) *Files {
 // save in several steps counts once. It returns false when ctx ends.
 func (f *Files) Wait(ctx context.Context) bool {
 	for last := f.seen; wait.For(ctx, pollEvery) == nil; {
-		now := stat(f.paths())
-		if now.equal(last) && !now.equal(f.seen) {
-			f.seen = now
+		var changed bool
+		if last, changed = f.poll(last); changed {
 			return true
 		}
-		last = now
 	}
 	return false
+}
+
+// poll returns the files as they are now, and whether they have changed before the last poll and not since.
+func (f *Files) poll(last snapshot) (now snapshot, changed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now = stat(f.paths())
+	if changed = now.equal(last) && !now.equal(f.seen); changed {
+		f.seen = now
+	}
+	return now, changed
+}
+
+// Added takes a file that has just become one of the paths as it is now, so that its arrival is no change. It may be called
+// during Wait.
+func (f *Files) Added(path string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if info, exists := stat([]string{path})[path]; exists && f.seen[path] == nil {
+		f.seen[path] = info
+	}
 }
 
 // Settle waits until the files have stayed the same for one poll, or have kept changing for maxSettlePolls. It

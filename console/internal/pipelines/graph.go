@@ -33,6 +33,7 @@ type node struct {
 	Verb        string            `json:"verb"`
 	Topic       string            `json:"topic,omitempty"`
 	Description string            `json:"description,omitempty"`
+	File        string            `json:"file,omitempty"`
 	Line        int               `json:"line"`
 	YAML        string            `json:"yaml"`
 	Schema      []pipeview.Column `json:"schema"`
@@ -102,6 +103,9 @@ func (r *run) describeGraph() Graph {
 			ID: nodeID(n), Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Topic: r.graph.Hide(topicOf(n)), Description: r.graph.Hide(n.Description),
 			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: pipeview.ColumnsOf(outlet(r.graph, n).Schema), Key: []string{},
 			Expressions: expressionsOf(n), Results: slices.ContainsFunc(partsOf(r.graph, nodeID(n)), r.hasResults),
+		}
+		if n.Pos.UsedAt != nil {
+			d.File = n.Pos.File
 		}
 		for _, part := range partsOf(r.graph, d.ID) {
 			if part.Table != nil && (n.PartOf == "" || part == n) {

@@ -67,6 +67,7 @@ workers:
   # Your own program, if pipelines use Go; see docs/guide/shipping.md. A change restarts no node.
   image: {repository: "", tag: ""} # default: those of image
   # File names and their text: --set-file 'workers.pipelines.clicks\.yaml=clicks.yaml'
+  # A name can have folders, as that of a file for $use often does: lib/usage.yaml
   # They go into a ConfigMap, so write a secret as ${NAME}, and supply it with env or envFrom.
   pipelines: {}
   pipelinesConfigMap: "" # your own ConfigMap of such files, instead

@@ -4,7 +4,7 @@ sources:
     topic: a
     schema: {n: int64}
   more:
-    <<: *base
+    <<: base
     topic: b
 sinks:
   out: {from: [clicks, more], topic: c}

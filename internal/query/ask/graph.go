@@ -38,7 +38,7 @@ func (p *Plan) buildGraph() error {
 		return question.Errorf(question.BadQuery, "the format of %s is not guessed, so it takes no input-format, input-option, header or delimiter", p.q.Source)
 	case p.file != nil:
 		p.times = newTimeWatch()
-		return p.parse(p.q.Source, p.file, dsl.Catalog{})
+		return p.parse(p.q.Source, p.file, componentCatalog)
 	}
 	if err := p.buildSource(true); err != nil || p.chain.Timed || p.q.Zone != "" || !p.showsTimeAsWritten() {
 		return err
@@ -282,6 +282,9 @@ func Component(q Query, text []byte, name string, env Env) (*Plan, error) {
 	return p, p.openComponent(text, name)
 }
 
+// componentCatalog is for a pipeline file on the command line. No other text of a query can use files.
+var componentCatalog = dsl.Catalog{ReadFile: dsl.ReadFile}
+
 func (p *Plan) openComponent(text []byte, name string) error {
 	if p.q.Schema != nil {
 		return question.Invalid("schema", "%s declares its columns; change them there", p.q.Source)
@@ -301,7 +304,7 @@ func (p *Plan) openComponent(text []byte, name string) error {
 
 // carriedTime returns the column that would date a sink of a component, or "" if that would be a guess.
 func carriedTime(file string, text []byte, component string) string {
-	g, err := dsl.ParseUpTo(file, text, dsl.Catalog{}, dsl.UpTo{From: component, Source: func(*dsl.Node) error { return nil }, Then: noSteps})
+	g, err := dsl.ParseUpTo(file, text, componentCatalog, dsl.UpTo{From: component, Source: func(*dsl.Node) error { return nil }, Then: noSteps})
 	if err != nil {
 		return "" // the query's own plan reports it
 	}

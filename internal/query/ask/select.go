@@ -124,7 +124,7 @@ func (p *Plan) declareInputs() (name string, text []byte, _ dsl.Catalog) {
 	entries := p.selection.declareRelations()
 	for _, in := range p.inputs() {
 		if in.file != nil {
-			return in.q.Source, in.file, dsl.Catalog{}
+			return in.q.Source, in.file, componentCatalog
 		}
 		entries = append(entries, in.entry(in.decoded))
 	}

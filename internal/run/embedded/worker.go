@@ -34,6 +34,7 @@ var ErrStopped = errors.New("the pipeline has stopped")
 // Options configures a Worker. Package millrace documents the function that sets each.
 type Options struct {
 	File      string
+	ReadFile  func(path string) ([]byte, error)
 	Data      string
 	Brokers   []string // nil for the built-in log
 	Security  client.Security
@@ -65,7 +66,7 @@ type Worker struct {
 
 // Open parses a pipeline and opens all that it runs on.
 func Open(yaml string, o Options) (*Worker, error) {
-	g, err := dsl.Parse(o.File, []byte(yaml), dsl.Catalog{})
+	g, err := dsl.Parse(o.File, []byte(yaml), dsl.Catalog{ReadFile: o.ReadFile})
 	if err != nil {
 		return nil, err
 	}

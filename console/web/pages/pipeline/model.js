@@ -112,6 +112,7 @@ const STALL_SECONDS = 10;
  * @property {string} verb
  * @property {string} [topic]
  * @property {string} [description]
+ * @property {string} [file]
  * @property {number} line
  * @property {string} yaml
  * @property {Field[]} schema

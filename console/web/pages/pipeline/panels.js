@@ -155,7 +155,7 @@ function definition(page, graph, node) {
       h(
         "div",
         { class: "stack" },
-        h("h3", null, "Definition", h("code", { class: "aside" }, `${graph.path}:${node.line}`)),
+        h("h3", null, "Definition", h("code", { class: "aside" }, `${node.file ?? graph.path}:${node.line}`)),
         yamlView(node),
         expressions.length > 0 && [h("h3", null, "Expressions"), terms(expressions)],
       ),

@@ -4,6 +4,17 @@
 {{- $nodeTLS := include "millrace.tlsSecret" (list . "node") -}}
 {{- $values := .Values.workers -}}
 {{- $role := list . "worker" $values -}}
+{{- /* A ConfigMap's key cannot have a slash. So a file in a folder gets a hidden key, and the volume maps that to its path. */ -}}
+{{- $files := dict -}}
+{{- $inFolders := list -}}
+{{- range $path, $text := $values.pipelines -}}
+  {{- $key := $path -}}
+  {{- if contains "/" $path -}}
+    {{- $key = printf ".%s" (sha256sum $path) -}}
+    {{- $inFolders = append $inFolders (dict "key" $key "path" $path) -}}
+  {{- end -}}
+  {{- $_ := set $files $key $text -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -76,7 +87,15 @@ spec:
       volumes:
         - {name: tmp, emptyDir: {}}
         - {name: profiles, configMap: {name: {{ $name }}-profiles}}
+        {{- if $inFolders }}
+        - name: pipelines
+          projected:
+            sources:
+              - configMap: {name: {{ $name }}-pipelines}
+              - configMap: {name: {{ $name }}-pipelines, items: {{ toJson $inFolders }}}
+        {{- else }}
         - {name: pipelines, configMap: {name: {{ $values.pipelinesConfigMap | default (printf "%s-pipelines" $name) | quote }}}}
+        {{- end }}
         - name: console
           projected:
             defaultMode: 288 # 0440: the files belong to root and fsGroup
@@ -113,7 +132,7 @@ spec:
         {{- end }}
 ---
 {{ include "millrace.companions" (list . "worker" (dict "admin" 9640)) }}
-{{- with $values.pipelines }}
+{{- with $files }}
 ---
 apiVersion: v1
 kind: ConfigMap
