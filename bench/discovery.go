@@ -64,13 +64,10 @@ func (r discoveryRun) idle(ctx context.Context, b *fixture, cl *kgo.Client, numb
 	if err != nil {
 		return err
 	}
-	p, err := engine.Open(engine.Options{Graph: graph, Cluster: requests, StateDir: filepath.Join(b.data, "state", graph.Name)})
+	c, err := runAlone(ctx, engine.Options{Graph: graph, Cluster: requests, StateDir: filepath.Join(b.data, "state", graph.Name)})
 	if err != nil {
 		return err
 	}
-	running, cancel := context.WithCancel(ctx)
-	c := &crew{workers: []*engine.Pipeline{p}, cancel: cancel, ended: make(chan error, 1)}
-	c.running.Go(func() { c.ended <- p.Run(running) })
 	defer func() { err = errors.Join(err, c.stop()) }()
 	row := &kgo.Record{Topic: requests.topic, Value: []byte(`{"k":"k","n":1,"at":"2026-01-01T00:00:00Z"}`)}
 	if err := cl.ProduceSync(ctx, row).FirstErr(); err != nil {

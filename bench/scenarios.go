@@ -50,6 +50,7 @@ var otherScenarios = []scenario{
 	{"folder_idle", idleFolder},
 	{"discovery", discovery},
 	{"lint_folder", lintFolder},
+	{"pattern", patternCost},
 	{"many_files", manyFiles},
 	{"restart", restarts},
 	{"partitions", manyPartitions},

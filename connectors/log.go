@@ -14,11 +14,14 @@ import (
 //
 //   - Split.Partition is the partition and Split.Incarnation the topic ID, if topics have IDs;
 //   - a position is the next offset, as 8 big-endian bytes.
+//
+// Only package topic reads several topics in one source. Its Topic is then the names and patterns, with commas between
+// them. Split.ID is "topic/partition" as always, and Split.Partition is a number that is unique within the source.
 type LogOrigin interface {
 	Topic() string
 }
 
-// LogTopic returns the topic of a source with a LogOrigin, and "" for any other source.
+// LogTopic returns the Topic of a source with a LogOrigin, and "" for any other source.
 func LogTopic(p *SourcePlan) string {
 	if o, ok := p.Origin.(LogOrigin); ok && p.Topic == "" { // an older wrapper may have changed Topic
 		return o.Topic()

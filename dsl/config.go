@@ -29,7 +29,7 @@ func (f *file) config(fields []spec.Field, t *tree, at spec.Pos, what string) sp
 		given[primary.Name] = t
 	case t.shape == isMapping && !takesUserMap(fields):
 		misspelt = f.keys(fields, t, what, given)
-	case primary == nil || t.shape == isList && !takesList(primary.Type) && !takesUserMap(fields):
+	case primary == nil || t.shape == isList && !takesList(primary.Type) && !primary.Several && !takesUserMap(fields):
 		f.errorf(t.pos, "type", "%s takes a mapping, not %s", what, t.shape).Hint = keysHint(fields)
 		f.defaults(fields, &c, at)
 		return c

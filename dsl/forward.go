@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -75,6 +76,8 @@ func (r *reader) whyNotRecords(e Edge) string {
 		return cmp.Or(n.PartOf, n.shown()) + " is a table"
 	case n.Kind == Source && n.Verb != "topic":
 		return n.Name + " reads no topic"
+	case n.Kind == Source && connector.LogTopics(n.Source).IsSeveral():
+		return n.Name + " reads several topics, whose records have no common order"
 	case n.Kind == Source && r.unpacks(n):
 		return "a record of " + n.Name + " holds several rows"
 	case n.Kind == Source:

@@ -164,6 +164,9 @@ var variableText = object{"type": "string", "pattern": `\$\{`}
 // valueSchema returns the schema of a field's value.
 func valueSchema(field spec.Field) object {
 	scalar := object{"type": []string{"string", "number", "boolean"}}
+	if field.Several {
+		field.Type = spec.Names
+	}
 	switch field.Type {
 	case spec.Int:
 		return orVariable(bounded(field, object{"type": "integer"}), field.Values...)

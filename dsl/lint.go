@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -184,9 +185,14 @@ func (l *linter) sink(n *Node) {
 // named topic is deliberate; this one depends on the data.
 func (l *linter) topicLoop(n *Node) {
 	for _, source := range l.g.Nodes {
-		if n.Kind == Sink && source.Kind == Source && topicname.InFamily(connectors.LogTopic(source.Source), n.Sink.TopicPrefix) {
-			l.warn(n.Pos, "topic-loop", "a row of %s can choose the topic %s, which %s reads", n.Name, connectors.LogTopic(source.Source), source.Name).Hint =
-				"give the sink a name with which no topic of a source begins"
+		if n.Kind != Sink || source.Kind != Source {
+			continue
+		}
+		for _, topic := range connector.LogTopics(source.Source).Names() {
+			if topicname.InFamily(topic, n.Sink.TopicPrefix) {
+				l.warn(n.Pos, "topic-loop", "a row of %s can choose the topic %s, which %s reads", n.Name, topic, source.Name).Hint =
+					"give the sink a name with which no topic of a source begins"
+			}
 		}
 	}
 }

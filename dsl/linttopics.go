@@ -2,10 +2,10 @@ package dsl
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -89,8 +89,31 @@ func addWriter(to map[string]*topicWriters, name string, w topicWriter) {
 // writersOf returns the writers of each topic that a source reads. It leaves out a topic that the source's own pipeline
 // writes, since the first rows of such a loop come from elsewhere.
 func (x writerIndex) writersOf(g *Graph, source *Node) (all [][]topicWriter) {
-	if w := x.find(connectors.LogTopic(source.Source)); w != nil && !w.graphs[g] {
-		all = append(all, w.distinct)
+	for _, w := range x.findAll(connector.LogTopics(source.Source)) {
+		if w != nil && !w.graphs[g] {
+			all = append(all, w.distinct)
+		}
+	}
+	return all
+}
+
+// findAll returns the sinks of each selected topic, and those of each family of topics that a pattern can match. An entry can be nil.
+func (x writerIndex) findAll(topics topicname.Selection) (all []*topicWriters) {
+	for _, topic := range topics.Names() {
+		all = append(all, x.find(topic))
+	}
+	if !topics.HasPatterns() {
+		return all
+	}
+	for _, topic := range slices.Sorted(maps.Keys(x.byTopic)) {
+		if topics.Matches(topic) {
+			all = append(all, x.byTopic[topic])
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(x.byPrefix)) {
+		if w := x.byPrefix[prefix]; topics.Overlaps(topicname.Selection(topicname.Family(prefix))) && !slices.Contains(all, w) {
+			all = append(all, w)
+		}
 	}
 	return all
 }

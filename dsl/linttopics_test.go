@@ -70,6 +70,8 @@ func TestReadersThatDoNotFitTheirWriters(t *testing.T) {
 		"the column a.c,":                              {"schema: {a: {c: int64}}", "schema: {a: {b: int64}} =>"},
 		"the column a[].y,":                            {"schema: {a: [{y: int64}]}", "schema: {a: [{x: int64}]} =>"},
 		"the column id,":                               {id + ", topic: t-eu", "schema: {k: string} => topic: {name: t-, suffix: k}"},
+		"the column n,":                                {"schema: {n: int64}, topic: 't*'", id + " =>"},
+		"the column m,":                                {"schema: {m: int64}, topic: 't-e*'", "schema: {k: string} => topic: {name: t-, suffix: k}"},
 		"declares id as int64, but sink":               {id, "schema: {id: string} =>"},
 		"writes float64":                               {id, "schema: {id: float64} =>"},
 		"writes decimal(4)":                            {"schema: {a: decimal(2)}", "schema: {a: decimal(4)} =>"},

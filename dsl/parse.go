@@ -63,7 +63,6 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 		graph:   &Graph{Path: name, files: catalog.files},
 		byName:  map[string]*draft{},
 		sinks:   map[string]*draft{},
-		readers: map[string]*draft{},
 
 		unknownPorts: map[*spec.Error]unknownPort{},
 	}
@@ -103,8 +102,8 @@ type reader struct {
 	drafts  []*draft          // in the order of the file, later in topological order
 	byName  map[string]*draft // sources and operators
 	sinks   map[string]*draft
-	readers map[string]*draft // the source of each topic
-	own     *Policy           // the pipeline's on_error, if it is given
+	readers []*draft // the sources that read topics
+	own     *Policy  // the pipeline's on_error, if it is given
 	ownPos  spec.Pos
 
 	unknownPorts map[*spec.Error]unknownPort // of sources; see explainUndeclared
@@ -156,12 +155,14 @@ func (r *reader) document(t *tree) {
 	}
 	r.order()
 	r.settleDeclarations() // before keepPart, so that a part means what it does in the whole
+	written := r.declaredTopics()
 	r.keepPart(r.catalog.part)
 	for _, d := range r.drafts {
 		if !d.broken {
 			r.plan(d)
 		}
 	}
+	r.excludeOwnTopics(written)
 	r.checkSingleWrites()
 	r.insertParts()
 	r.continuePart(r.catalog.part)

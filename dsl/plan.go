@@ -79,25 +79,12 @@ func (r *reader) planSource(d *draft) {
 	}
 	if d.EventTime != nil {
 		r.checkEventTime(d)
+		r.checkStampedTopics(d)
 		d.HasEventTime = true
 		if d.EventTime.Column != "" {
 			r.addTimeColumn(d)
 		}
 	}
-}
-
-// checkSingleSource rejects a second source for a topic: the pipeline's group has one offset per partition.
-func (r *reader) checkSingleSource(d *draft) {
-	topic := connectors.LogTopic(d.Source)
-	if topic == "" {
-		return
-	}
-	if first := r.readers[topic]; first != nil {
-		r.errorf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s already reads", d.Name, topic, first.Name).Hint =
-			"declare it once; several components can read `from: " + first.Name + "`"
-		return
-	}
-	r.readers[topic] = d
 }
 
 func (r *reader) planOperator(d *draft) {

@@ -48,6 +48,10 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 		v.Zone = f.zone
 		f.legacy.applyToExpression(&v)
 	default:
+		if field.Several && t.shape == isList {
+			f.joinItems(field, t, what, &v)
+			break
+		}
 		f.scalarValue(field, t, what, &v)
 		v.UnprefixedObjects = f.legacy.UnprefixedObjects
 	}
@@ -187,6 +191,19 @@ func (f *file) names(field spec.Field, t *tree, what string) (names []spec.Value
 		}
 	}
 	return names, computed
+}
+
+// joinItems reads the list of a field with Several.
+func (f *file) joinItems(field spec.Field, t *tree, what string, v *spec.Value) {
+	items, _ := f.names(field, t, what)
+	var texts, shown []string
+	for _, item := range items {
+		texts, shown = append(texts, item.Text), append(shown, item.Show())
+	}
+	v.Text = strings.Join(texts, ",")
+	if !slices.Equal(texts, shown) {
+		v.Shown = strings.Join(shown, ",")
+	}
 }
 
 // userMap reads a mapping with user-chosen keys.

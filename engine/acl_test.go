@@ -45,6 +45,10 @@ func grant(t *testing.T, admin client.Cluster, commands []string) {
 	for _, command := range commands {
 		words := strings.Fields(strings.TrimPrefix(command, "millrace acl create "))
 		var principal, operations string
+		pattern := kmsg.ACLResourcePatternTypeLiteral
+		if strings.HasSuffix(command, "--pattern prefixed") {
+			pattern, words = kmsg.ACLResourcePatternTypePrefixed, words[:len(words)-2]
+		}
 		for i := 0; i < len(words); i += 2 {
 			switch flag, value := words[i], words[i+1]; flag {
 			case "--allow":
@@ -58,7 +62,7 @@ func grant(t *testing.T, admin client.Cluster, commands []string) {
 				}
 				for name := range strings.SplitSeq(operations, ",") {
 					a := kmsg.NewCreateACLsRequestCreation()
-					a.ResourceType, a.ResourceName, a.ResourcePatternType = kind, value, kmsg.ACLResourcePatternTypeLiteral
+					a.ResourceType, a.ResourceName, a.ResourcePatternType = kind, value, pattern
 					a.Principal, a.Host, a.PermissionType = principal, "*", kmsg.ACLPermissionTypeAllow
 					if a.Operation, err = kmsg.ParseACLOperation(name); err != nil {
 						t.Fatal(err)

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/text/yamltext"
@@ -32,65 +32,66 @@ type streamCheck struct {
 	client *client.Client
 
 	lock   wait.Lock
-	passed map[*dsl.Node]bool // the sources whose topics have records, and hold streams
+	passed map[string]bool // the topics that have records, and hold streams
 }
 
 func newStreamCheck(p *plan.Plan, c *client.Client) *streamCheck {
-	return &streamCheck{plan: p, client: c, lock: wait.NewLock(), passed: map[*dsl.Node]bool{}}
+	return &streamCheck{plan: p, client: c, lock: wait.NewLock(), passed: map[string]bool{}}
 }
 
-// checkAll checks the last records of each source's topic.
+// checkAll checks the last records of each topic that a source names. A topic that a pattern matches is checked once it is read.
 func (c *streamCheck) checkAll(ctx context.Context) error {
 	for _, f := range c.plan.Sources {
 		if !c.plan.NeedsStreamTopic(f.Head) {
 			continue
 		}
-		contents, hasRecords, err := overview.LastContents(ctx, c.client, connectors.LogTopic(f.Head.Source))
-		if err == nil {
-			err = c.check(ctx, f.Head, contents, hasRecords)
-		}
-		if err != nil {
-			return fmt.Errorf("source %s: %w", f.Head.Name, err)
+		for _, topic := range c.plan.SourceTopics(f.Head).Names() {
+			contents, hasRecords, err := overview.LastContents(ctx, c.client, topic)
+			if err == nil {
+				err = c.check(ctx, f.Head, topic, contents, hasRecords)
+			}
+			if err != nil {
+				return fmt.Errorf("source %s: %w", f.Head.Name, err)
+			}
 		}
 	}
 	return nil
 }
 
 // checkRead is the dataflow.StreamCheck.
-func (c *streamCheck) checkRead(ctx context.Context, source *dsl.Node, contents sinkwatermark.Contents) error {
-	return c.check(ctx, source, contents, true)
+func (c *streamCheck) checkRead(ctx context.Context, source *dsl.Node, topic string, contents sinkwatermark.Contents) error {
+	return c.check(ctx, source, topic, contents, true)
 }
 
-func (c *streamCheck) check(ctx context.Context, source *dsl.Node, contents sinkwatermark.Contents, hasRecords bool) error {
+func (c *streamCheck) check(ctx context.Context, source *dsl.Node, topic string, contents sinkwatermark.Contents, hasRecords bool) error {
 	if format, _ := contents.Key(); format != "" {
-		return readAsStream(source, "a pipeline writes a table to it", contents)
+		return readAsStream(source, topic, "a pipeline writes a table to it", contents)
 	}
 	if !c.lock.Acquire(ctx) {
 		return context.Cause(ctx)
 	}
 	defer c.lock.Release()
-	if c.passed[source] && !contents.IsTable() {
+	if c.passed[topic] && !contents.IsTable() {
 		return nil
 	}
-	topic := connectors.LogTopic(source.Source)
 	writer, described, err := c.describedContents(ctx, topic)
 	switch {
 	case err != nil:
 		return err
 	case described.IsTable():
-		return readAsStream(source, "pipeline "+writer+" writes a table to it", described)
+		return readAsStream(source, topic, "pipeline "+writer+" writes a table to it", described)
 	case contents.IsTable():
-		return readAsStream(source, "a pipeline writes a table to it", contents)
+		return readAsStream(source, topic, "a pipeline writes a table to it", contents)
 	case hasRecords && contents == "" && described == "":
 		configs, err := c.client.TopicConfigs(ctx, topic)
 		if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
 			return fmt.Errorf("find out whether topic %s is compacted: %w", topic, err)
 		}
 		if strings.Contains(configs["cleanup.policy"], "compact") {
-			return readAsStream(source, "it is compacted, as the topic of a table is", "")
+			return readAsStream(source, topic, "it is compacted, as the topic of a table is", "")
 		}
 	}
-	c.passed[source] = hasRecords
+	c.passed[topic] = hasRecords
 	return nil
 }
 
@@ -122,8 +123,11 @@ func (c *streamCheck) describedContents(ctx context.Context, topic string) (writ
 }
 
 // readAsStream returns the refusal of a source, with the lines for both ways to read its topic.
-func readAsStream(source *dsl.Node, evidence string, contents sinkwatermark.Contents) error {
-	topic := connectors.LogTopic(source.Source)
+func readAsStream(source *dsl.Node, topic, evidence string, contents sinkwatermark.Contents) error {
+	if connector.LogTopics(source.Source).IsSeveral() {
+		return fmt.Errorf("topic %s is read as a stream, but %s, so every version of a row would count; leave it out of the topics of source %s, "+
+			`as a list does with "!%[1]s"; or, to take each change as a row, set changes: true beside their name`, topic, evidence, source.Name)
+	}
 	format, key := contents.Key()
 	action, lines := "give the source", []string{"record: {record_key: key}", "table: {key: record_key}"}
 	if len(key) > 0 {

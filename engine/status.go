@@ -109,3 +109,7 @@ func (p *Pipeline) awaitHold(ctx context.Context, held bool) bool {
 	}
 	return false
 }
+
+// MatchedTopics returns the sorted topics that the patterns of the sources have matched since the pipeline was opened,
+// including deleted ones. The rows that this worker shows can come from any of them.
+func (p *Pipeline) MatchedTopics() []string { return p.shard.Progress.MatchedTopics() }

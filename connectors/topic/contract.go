@@ -43,6 +43,7 @@ var (
 	_ connectors.Replayer           = (*source)(nil)
 	_ connector.Beginner            = (*source)(nil)
 	_ connector.RedecodingSource    = (*source)(nil)
+	_ connector.SelectingSource     = (*source)(nil)
 	_ connector.SkippingSource      = (*source)(nil)
 	_ connector.WatermarkSource     = (*source)(nil)
 

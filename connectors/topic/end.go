@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
-// Range is a service that narrows what a source reads; see connectors.Env.WithService.
+// Range is a service that narrows what a source reads; see connectors.Env.WithService. Its maps are by
+// connectors.Split.Partition.
 type Range struct {
 	// From holds the offset at which a partition begins, in place of `start`.
 	From map[int32]int64
@@ -26,22 +28,26 @@ type Range struct {
 // The ends are looked up when the first partition is opened, which a standby does only once it takes over. They
 // then stay, so that retries do not chase a growing topic. Records beyond the last stable offset could not be
 // read before some transaction has ended.
-func (s *source) end(ctx context.Context, partition int32) (int64, error) {
+func (s *source) end(ctx context.Context, tp client.TopicPartition) (int64, error) {
 	if !s.bounded {
 		return math.MaxInt64, nil
 	}
 	if s.ends.Load() == nil {
-		found, err := s.client.ListOffsets(ctx, client.LastStable, logrange.Partitions(s.topic, int(max(s.partitions.Load(), partition+1)))...)
+		all := s.listedPartitions()
+		if !slices.Contains(all, tp) { // the split is opened without Splits
+			all = slices.Concat(all, logrange.Partitions(tp.Topic, int(tp.Partition)+1)[min(len(all), int(tp.Partition)):])
+		}
+		found, err := s.client.ListOffsets(ctx, client.LastStable, all...)
 		if err != nil {
-			return 0, fmt.Errorf("find the end of %s: %w", s.topic, err)
+			return 0, fmt.Errorf("find the end of %s: %w", s.topics, err)
 		}
 		ends := map[int32]int64{}
 		for tp, offset := range found {
-			ends[tp.Partition] = offset
+			ends[s.number(tp)] = offset
 		}
 		s.ends.CompareAndSwap(nil, &ends)
 	}
-	return (*s.ends.Load())[partition], nil
+	return (*s.ends.Load())[s.number(tp)], nil
 }
 
 // finish returns io.EOF once a result has had the last position. Without that, a partition that ends with

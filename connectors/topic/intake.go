@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -46,11 +47,11 @@ func PlanIntake(in connectors.SourceInput, p connectors.SourcePlan) (*connectors
 		if !ok {
 			return nil, fmt.Errorf("source %s has an intake, so only a running pipeline can read it", in.Name)
 		}
-		open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
+		open := func(ctx context.Context, _ string) (codec.Decoder, *keyColumns, error) {
 			return d.prepared(ctx, env.Codec(""), want, codec.Open)
 		}
 		return &intakeSource{IntakeReading: reading, byTopic: map[string]*source{}, create: func(topic string) *source {
-			s := newSource(env.WithService(asHeaders(env.Record())), in.Name, topic, start{}, intakeRows, open)
+			s := newSource(env.WithService(asHeaders(env.Record())), in.Name, topicname.Selection(topic), start{}, intakeRows, open)
 			s.table, s.intake = in.Table, true
 			return s
 		}}, nil

@@ -42,7 +42,7 @@ func (s *source) Lag(ctx context.Context, positions map[connectors.Split][]byte)
 	}
 	lag := make(map[connectors.Split]int64, len(positions))
 	for split := range positions {
-		tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+		tp := s.partitionOf(split)
 		lag[split] = max(0, ends[tp]-at[tp])
 	}
 	return lag, nil
@@ -56,10 +56,10 @@ func (s *source) offsets(ctx context.Context, positions map[connectors.Split][]b
 	at := make(map[client.TopicPartition]int64, len(positions))
 	var unread []client.TopicPartition
 	for split, pos := range positions {
-		tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+		tp := s.partitionOf(split)
 		if len(pos) == 8 {
 			at[tp] = int64(binary.BigEndian.Uint64(pos))
-		} else {
+		} else if tp.Topic != "" {
 			unread = append(unread, tp)
 		}
 	}
@@ -78,7 +78,7 @@ func (s *source) lagEnds(ctx context.Context, at map[client.TopicPartition]int64
 	var behind []client.TopicPartition // none in an idle pipeline, which spares it the second request
 	for tp := range at {
 		if until != nil {
-			ends[tp] = (*until)[tp.Partition]
+			ends[tp] = (*until)[s.number(tp)]
 		} else if ends[tp] > at[tp] {
 			behind = append(behind, tp)
 		}
@@ -95,7 +95,7 @@ func (s *source) lagEnds(ctx context.Context, at map[client.TopicPartition]int64
 func (t *openTransactions) update(at, stable, ends map[client.TopicPartition]int64) {
 	was, now := t.first, time.Now()
 	*t = openTransactions{first: map[client.TopicPartition]stableOffset{}}
-	for _, tp := range slices.SortedFunc(maps.Keys(stable), func(a, b client.TopicPartition) int { return cmp.Compare(a.Partition, b.Partition) }) {
+	for _, tp := range slices.SortedFunc(maps.Keys(stable), comparePartitions) {
 		if stable[tp] >= ends[tp] {
 			continue
 		}
@@ -111,4 +111,8 @@ func (t *openTransactions) update(at, stable, ends map[client.TopicPartition]int
 			t.oldest = connector.OpenTransaction{Topic: tp.Topic, Partition: tp.Partition, Since: open.since}
 		}
 	}
+}
+
+func comparePartitions(a, b client.TopicPartition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }

@@ -26,7 +26,7 @@ func (r splitReader) Lookahead(ctx context.Context, pos []byte) (connectors.Read
 	if err != nil {
 		return nil, err
 	}
-	ahead, err := s.newReader(ctx, connectors.Split{ID: r.pos.Split, Partition: tp.Partition})
+	ahead, err := s.newReader(ctx, connectors.Split{ID: r.pos.Split, Partition: r.pos.Partition})
 	if err != nil {
 		return nil, err
 	}

@@ -12,31 +12,44 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// skipping holds the outdated records that a source leaves out.
+// skipping holds the outdated records that a source leaves out, by topic.
 type skipping struct {
-	given   atomic.Pointer[[]connector.Outdated]
-	located atomic.Pointer[[]connector.Outdated] // in the topic as it is now
+	given   atomic.Pointer[map[string][]connector.Outdated]
+	located atomic.Pointer[map[string][]connector.Outdated] // in the topics as they are now
 }
 
 // Skip implements connector.SkippingSource.
-func (s *source) Skip(records []connector.Outdated) { s.skipping.given.Store(&records) }
+func (s *source) Skip(records map[string][]connector.Outdated) { s.skipping.given.Store(&records) }
 
-// locate finds the outdated records in a topic. A recreated topic has none of them, and a restored topic has those of its backup.
-func (s *skipping) locate(ctx context.Context, c *client.Client, t *client.Topic) error {
+// locate finds the outdated records in some topics.
+func (s *skipping) locate(ctx context.Context, c *client.Client, topics []*client.Topic) (err error) {
 	given := s.given.Load()
 	if given == nil {
 		return nil
 	}
+	located := map[string][]connector.Outdated{}
+	for _, t := range topics {
+		if records := (*given)[t.Name]; records != nil {
+			if located[t.Name], err = locateIn(ctx, c, t, records); err != nil {
+				return err
+			}
+		}
+	}
+	s.located.Store(&located)
+	return nil
+}
+
+// locateIn finds outdated records in a topic. A recreated topic has none of them, and a restored topic has those of its backup.
+func locateIn(ctx context.Context, c *client.Client, t *client.Topic, given []connector.Outdated) (located []connector.Outdated, _ error) {
 	id := hex.EncodeToString(t.ID[:])
-	var located []connector.Outdated
-	for _, o := range *given {
+	for _, o := range given {
 		if !restoredtopic.Related(o.TopicID, id) {
 			continue
 		}
 		if o.TopicID != id {
 			ends, err := restoredtopic.Ends(ctx, c, t)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			o.Until = slices.Clone(o.Until)
 			for partition, until := range o.Until {
@@ -45,13 +58,12 @@ func (s *skipping) locate(ctx context.Context, c *client.Client, t *client.Topic
 		}
 		located = append(located, o)
 	}
-	s.located.Store(&located)
-	return nil
+	return located, nil
 }
 
-func (s *skipping) records() []connector.Outdated {
+func (s *skipping) records(topic string) []connector.Outdated {
 	if located := s.located.Load(); located != nil {
-		return *located
+		return (*located)[topic]
 	}
 	return nil
 }

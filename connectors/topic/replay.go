@@ -11,9 +11,12 @@ import (
 
 // Replay implements connectors.Replayer.
 func (s *source) Replay(ctx context.Context, split connectors.Split, from, until []byte) (connectors.Reader, error) {
+	if s.partitionOf(split).Topic == "" {
+		return s.newWaitingReader(ctx, split, true)
+	}
 	r, err := s.replayRange(ctx, split, until)
 	if err == nil && from != nil {
-		r.from, err = s.offset(ctx, client.TopicPartition{Topic: s.topic, Partition: split.Partition}, from)
+		r.from, err = s.offset(ctx, s.partitionOf(split), from)
 	}
 	if err != nil {
 		return nil, err
@@ -28,7 +31,7 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 	if err != nil || r.from >= r.until {
 		return e, err
 	}
-	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+	tp := s.partitionOf(split)
 	times, err := logrange.FirstTimes(ctx, s.client, logrange.Offsets{tp: r.from}, logrange.Offsets{tp: r.until})
 	if err != nil {
 		return e, fmt.Errorf("look at the first record of %s: %w", split.ID, wrapError(err))
@@ -42,7 +45,7 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 // Begin returns the offset of the configured start, and whether that moves with the partition's end. The
 // engine records it, so that a rewind reads no earlier record.
 func (s *source) Begin(ctx context.Context, split connectors.Split) (offset int64, moves bool, err error) {
-	offset, err = s.offset(ctx, client.TopicPartition{Topic: s.topic, Partition: split.Partition}, nil)
+	offset, err = s.offset(ctx, s.partitionOf(split), nil)
 	return offset, s.start.latest, err
 }
 
@@ -58,7 +61,7 @@ func (s *source) replayRange(ctx context.Context, split connectors.Split, until 
 	if until == nil {
 		return r, nil
 	}
-	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+	tp := s.partitionOf(split)
 	if r.until, err = s.offset(ctx, tp, until); err != nil {
 		return r, err
 	}

@@ -1,7 +1,5 @@
 package topic
 
-//lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
-
 import (
 	"context"
 	"encoding/binary"
@@ -15,17 +13,18 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/fetchpace"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/net/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// source reads one topic. Its readers share a fetcher, so that one request per
+// source reads topics. Its readers share a fetcher, so that one request per
 // broker serves all partitions.
 type source struct {
 	node        string
-	topic       string
+	topics      topicname.Selection
 	start       start
 	decoders    openDecoders
 	parts       []string // record metadata to read
@@ -36,10 +35,15 @@ type source struct {
 	fetcher     *client.Fetcher
 	refetcher   *refetcher
 	// batchRows is the maximum number of rows per Read; see readRows.
-	batchRows  int
-	env        connectors.Env
-	partitions atomic.Int32
-	skipping   skipping
+	batchRows int
+	env       connectors.Env
+	skipping  skipping
+
+	// See selection.go. Only Select and Splits use the first three.
+	selects    func(topic string) bool
+	listed     []*client.Topic
+	splits     []connectors.Split
+	partitions atomic.Pointer[[]client.TopicPartition]
 
 	newTombstoneKeys func() (*tombstoneKeys, error) // nil if tombstones need no key columns from the source
 	visibleWriters   sync.Map                       // the pipelines that have passed describeWriter
@@ -48,11 +52,11 @@ type source struct {
 
 	bounded bool
 	within  Range
-	ends    atomic.Pointer[map[int32]int64] // by partition; see end
+	ends    atomic.Pointer[map[int32]int64] // by Split.Partition; see end
 }
 
 // openDecoders returns the decoders of a partition. keys may be nil.
-type openDecoders func(context.Context) (values codec.Decoder, keys *keyColumns, err error)
+type openDecoders func(ctx context.Context, topic string) (values codec.Decoder, keys *keyColumns, err error)
 
 // Each partition holds one batch in memory, plus whatever its chain derives from it. So batches
 // shrink as the partition count grows, down to minRows.
@@ -62,7 +66,7 @@ const (
 )
 
 func (s *source) readRows() int {
-	partitions := max(int(s.partitions.Load()), 1)
+	partitions := max(len(s.listedPartitions()), 1)
 	return s.env.BatchRows(min(s.batchRows, max(sourceRows/partitions, minRows)), partitions)
 }
 
@@ -72,47 +76,28 @@ const (
 	fetchBytes  = 8 << 20 // of one fetch
 )
 
-func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoders openDecoders) *source {
+func newSource(env connectors.Env, node string, topics topicname.Selection, start start, batchRows int, decoders openDecoders) *source {
 	connect := func() *client.Client { return client.New(Cluster(env), client.Options{Logger: env.Logger}) }
 	c := connect()
 	pacer, _ := connectors.Service[*fetchpace.Pacer](env)
 	return &source{
-		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows, env: env,
+		node: node, topics: topics, selects: topics.Has, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows, env: env,
 		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes, PartitionMaxBytes: fetchBytes, Pacer: pacer}),
 		refetcher: &refetcher{connect: connect, turn: wait.NewLock()},
 	}
 }
 
-// Splits implements connectors.Source. It returns one split per partition.
-func (s *source) Splits(ctx context.Context) ([]connectors.Split, error) {
-	t, err := s.client.DescribeTopic(ctx, s.topic)
-	switch {
-	case errors.Is(err, client.ErrUnknownTopic):
-		return nil, fmt.Errorf("topic %s does not exist: create it with `millrace topic create %s`, or write to it first", s.topic, s.topic)
-	case errors.Is(err, client.ErrRetriable):
-		return nil, fmt.Errorf("%w: %w", connectors.ErrTransient, err)
-	case err != nil:
-		return nil, err
-	}
-	if err := s.skipping.locate(ctx, s.client, t); err != nil {
-		return nil, err
-	}
-	s.partitions.Store(int32(len(t.Partitions)))
-	splits := make([]connectors.Split, len(t.Partitions))
-	for p := range splits {
-		splits[p] = connectors.Split{ID: client.TopicPartition{Topic: s.topic, Partition: int32(p)}.String(), Partition: int32(p), Incarnation: t.ID, TopicID: t.ID}
-	}
-	return splits, nil
-}
-
 // Open implements connectors.Source.
 func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
-	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
+	tp := s.partitionOf(split)
+	if tp.Topic == "" {
+		return s.newWaitingReader(ctx, split, s.bounded)
+	}
 	offset, err := s.offset(ctx, tp, pos)
 	if err != nil {
 		return nil, err
 	}
-	until, err := s.end(ctx, split.Partition)
+	until, err := s.end(ctx, tp)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +117,7 @@ func (s *source) read(ctx context.Context, split connectors.Split, offset, until
 	if err != nil {
 		return splitReader{}, err
 	}
-	r.cursor = s.fetcher.OpenRange(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset, until)
+	r.cursor = s.fetcher.OpenRange(s.partitionOf(split), offset, until)
 	r.next = offset
 	r.until = until
 	return splitReader{r, s}, nil
@@ -140,8 +125,8 @@ func (s *source) read(ctx context.Context, split connectors.Split, offset, until
 
 // newReader returns a reader that can decode, but has no cursor.
 func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader, error) {
-	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
-	d, keys, err := s.decoders(ctx)
+	tp := s.partitionOf(split)
+	d, keys, err := s.decoders(ctx, tp.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +137,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 		}
 	}
 	r.usualRows = r.batchRows
-	r.outdated = s.skipping.records()
+	r.outdated = s.skipping.records(tp.Topic)
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)
@@ -160,7 +145,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 		r.takesNull = nullable.TakesNull()
 	}
 	if _, forwarded := connectors.Service[connector.ForwardedTopics](s.env); forwarded {
-		r.kept = newKeptRecords(split.Partition, s.partitions.Load())
+		r.kept = newKeptRecords(split.Partition, int32(len(s.listedPartitions())))
 	}
 	if _, keeps := connectors.Service[connector.KeepKeys](s.env); keeps {
 		r.recordKeys = new(connector.RecordKeys)
@@ -178,7 +163,7 @@ func (s *source) offset(ctx context.Context, tp client.TopicPartition, pos []byt
 	if len(pos) != 0 {
 		return 0, fmt.Errorf("position %x of %s is not an offset (8 bytes)", pos, tp)
 	}
-	if from, ok := s.within.From[tp.Partition]; ok {
+	if from, ok := s.within.From[s.number(tp)]; ok {
 		return from, nil
 	}
 	var found map[client.TopicPartition]int64

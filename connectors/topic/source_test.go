@@ -296,7 +296,7 @@ func TestSourceConformance(t *testing.T) {
 func TestManyPartitionsHaveSmallBatches(t *testing.T) {
 	for partitions, want := range map[int32]int{1: 4096, 16: 4096, 64: 1024, 400: 512, 10_000: 512} {
 		s := &source{batchRows: 4096}
-		s.partitions.Store(partitions)
+		s.partitions.Store(new(make([]client.TopicPartition, partitions)))
 		if got := s.readRows(); got != want {
 			t.Errorf("%d partitions: %d rows, want %d", partitions, got, want)
 		}

@@ -5,6 +5,7 @@ package topic
 import (
 	"context"
 	_ "embed"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -41,19 +42,17 @@ var formats = []string{"json", "csv", "lines"}
 // readFormats are those of the source.
 var readFormats = append(slices.Clone(formats), "debezium")
 
-// nameField is the topic's name, the same for source and sink.
-var nameField = spec.Field{Name: "name", Type: spec.String, Primary: true, Required: true, Doc: "the topic"}
-
 //go:embed source.md
 var sourceDoc string
 
 // SourceSpec declares the source.
 var SourceSpec = &connectors.SourceSpec{
 	Name:    "topic",
-	Summary: "Reads a topic of the log.",
+	Summary: "Reads a topic of the log, or several.",
 	Doc:     sourceDoc,
 	Fields: []spec.Field{
-		nameField,
+		{Name: "name", Type: spec.String, Several: true, Primary: true, Required: true,
+			Doc: "the topic, a pattern such as `usage-*`, or a [list of those](../guide/topics.md)"},
 		{Name: "start", Type: spec.String, Default: "earliest", Example: "2026-01-01T00:00:00Z",
 			Doc: "where a new pipeline begins: `earliest`, `latest`, or a time (RFC 3339): the first record at or after it"},
 		{Name: "end", Type: spec.Enum, Values: []string{"never", "latest"}, Default: "never", Example: "latest",
@@ -91,7 +90,7 @@ var SinkSpec = &connectors.SinkSpec{
 	Summary: "Writes rows to a topic of the log, exactly once.",
 	Doc:     sinkDoc,
 	Fields: []spec.Field{
-		nameField,
+		{Name: "name", Type: spec.String, Primary: true, Required: true, Doc: "the topic"},
 		{Name: "suffix", Type: spec.Expr, Example: "lower(kind)",
 			Doc: "chooses each row's topic: `name` followed by this string, int64, date or bool"},
 		{Name: "max_topics", Type: spec.Int, Default: "100", Min: "1", Max: "10000",
@@ -119,7 +118,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if fault != nil {
 		return nil, fault
 	}
-	name, fault := topicName(in.Config.Get("name"))
+	topics, fault := planSelection(in)
 	if fault != nil {
 		return nil, fault
 	}
@@ -134,13 +133,13 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	}
 	bounded := in.Config.Values["end"].Text == "latest"
 	plan := &connectors.SourcePlan{
-		Schema: d.row, Bounded: bounded, Origin: Origin(name), Topic: name, RowOptions: []string{keyFormatOption},
+		Schema: d.row, Bounded: bounded, Origin: Origin(topics), Topic: string(topics), RowOptions: []string{keyFormatOption},
 		Changes: d.changes || d.keys != nil || d.newTombstoneKeys != nil,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
-			open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
-				return d.prepared(ctx, env.Codec(name), want, codec.Open)
+			open := func(ctx context.Context, topic string) (codec.Decoder, *keyColumns, error) {
+				return d.prepared(ctx, env.Codec(topic), want, codec.Open)
 			}
-			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), open)
+			s := newSource(env, in.Name, topics, start, int(in.Config.Get("batch_rows").Int), open)
 			s.table = in.Table
 			s.undeletable, s.newTombstoneKeys = d.undeletable, d.newTombstoneKeys
 			s.bounded = bounded
@@ -150,9 +149,19 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			return s, nil
 		},
 	}
+	if topics.HasPatterns() {
+		plan.SplitsEvery = topicsEvery
+	}
 	if d.opens {
-		plan.Check = func(ctx context.Context, env connectors.Env) error {
-			_, _, err := d.prepared(ctx, env.Codec(name), nil, codec.Check)
+		plan.Check = func(ctx context.Context, env connectors.Env) (err error) {
+			names := topics.Names()
+			if topics.HasPatterns() {
+				names = append(names, "") // checks what needs no topic
+			}
+			for _, name := range names {
+				_, _, fault := d.prepared(ctx, env.Codec(name), nil, codec.Check)
+				err = errors.Join(err, fault)
+			}
 			return err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
-	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -197,10 +196,10 @@ func (s *source) CommitID(ctx context.Context, pipeline string) (id string, err 
 
 // Ends implements connector.WatermarkSource.
 func (s *source) Ends(ctx context.Context) (map[int32][]byte, error) {
-	offsets, err := s.client.ListOffsets(ctx, client.HighWatermark, logrange.Partitions(s.topic, int(s.partitions.Load()))...)
+	offsets, err := s.client.ListOffsets(ctx, client.HighWatermark, s.listedPartitions()...)
 	ends := make(map[int32][]byte, len(offsets))
 	for tp, offset := range offsets {
-		ends[tp.Partition] = binary.BigEndian.AppendUint64(nil, uint64(offset))
+		ends[s.number(tp)] = binary.BigEndian.AppendUint64(nil, uint64(offset))
 	}
 	return ends, err
 }

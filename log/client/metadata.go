@@ -196,6 +196,34 @@ func (c *Client) ListTopics(ctx context.Context) ([]*Topic, error) {
 	return all, nil
 }
 
+// SelectTopics asks the cluster for the named topics, or for all if names is nil. It returns those that exist and that keep
+// accepts, in order of name. It also caches them, so that their readers need no request for each. It makes one attempt.
+func (c *Client) SelectTopics(ctx context.Context, names []string, keep func(name string) bool) ([]*Topic, error) {
+	resp, err := c.fetchMetadata(ctx, names...)
+	if err != nil {
+		return nil, fmt.Errorf("describe topics: %w", err)
+	}
+	var kept []*Topic
+	for i := range resp.Topics {
+		if name := resp.Topics[i].Topic; name == nil || !keep(*name) {
+			continue
+		}
+		t, err := newTopic(&resp.Topics[i])
+		if errors.Is(err, ErrUnknownTopic) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if cached := c.meta.get(t.Name); cached == nil || cached.ID != t.ID {
+			c.meta.put(t)
+		}
+		kept = append(kept, t)
+	}
+	slices.SortFunc(kept, func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+	return kept, nil
+}
+
 // ClusterID asks the cluster for its id, "" if it has none. It makes one attempt.
 func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	req := kmsg.NewPtrMetadataRequest()

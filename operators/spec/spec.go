@@ -60,6 +60,8 @@ type Field struct {
 	// Computed lets Names come with expressions: {day: EXPR} or [user, day: EXPR]. Value.Names then has
 	// all names, and Value.Map those with an expression.
 	Computed bool
+	// Several lets a String also be a list. Value.Text then has its items with commas between them.
+	Several bool
 }
 
 // Pos is a position in a pipeline file. Line and Col count from 1; Col counts runes. The

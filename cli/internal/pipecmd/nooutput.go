@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/run/pipeview"
 	"github.com/millrace/millrace/internal/text/glob"
@@ -93,11 +94,14 @@ func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed bool) string {
 // explainEmptyTopic explains why a topic source read nothing.
 func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed bool, c *client.Client) string {
 	topic := connectors.LogTopic(n.Source)
-	parts, err := c.Partitions(ctx, topic)
+	described, err := logrange.DescribeTopics(ctx, c, connector.LogTopics(n.Source), connector.LogTopics(n.Source).Has)
 	if err != nil {
 		return "no records were read from " + topic
 	}
-	all := logrange.Partitions(topic, int(parts))
+	if len(described) == 0 {
+		return "no topic matches " + topic
+	}
+	all := logrange.PartitionsOf(described)
 	starts, err1 := c.ListOffsets(ctx, client.Earliest, all...)
 	ends, err2 := c.ListOffsets(ctx, client.LastStable, all...)
 	positions, err3 := c.FetchOffsets(ctx, g.Name, false, all...)

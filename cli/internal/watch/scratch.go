@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/wait"
@@ -75,7 +75,7 @@ func (s *scratch) sinkTopics(ctx context.Context, g *dsl.Graph) (topics []string
 
 func reads(g *dsl.Graph, topic string) bool {
 	return slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool {
-		return n.Kind == dsl.Source && connectors.LogTopic(n.Source) == topic
+		return n.Kind == dsl.Source && connector.LogTopics(n.Source).Has(topic)
 	})
 }
 

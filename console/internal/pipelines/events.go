@@ -126,7 +126,7 @@ func (w *watcher) sendRows(ctx context.Context, send sendFunc) error {
 	if w.tap == nil && w.results == nil && !w.rejected {
 		return nil
 	}
-	err := mayRead(ctx, w.caller, w.local.graph)
+	err := mayRead(ctx, w.caller, w.local)
 	if err != nil {
 		return err
 	}

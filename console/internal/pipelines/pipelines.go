@@ -99,7 +99,7 @@ func (s *Resource) readable(r *api.Request) (*run, error) {
 	if local == nil {
 		return nil, api.Errorf(http.StatusNotFound, "pipeline %.100q does not run in this process; open the console of its millrace run", r.PathValue("name"))
 	}
-	return local, mayRead(r.Context(), r, local.graph)
+	return local, mayRead(r.Context(), r, local)
 }
 
 // last returns the last n elements of s, or all if it has fewer.

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -30,13 +31,14 @@ func mayDescribe(ctx context.Context, r *api.Request, g *dsl.Graph) error {
 }
 
 // mayRead checks that the caller can also see the pipeline's rows, errors and YAML.
-func mayRead(ctx context.Context, r *api.Request, g *dsl.Graph) error {
+func mayRead(ctx context.Context, r *api.Request, local *run) error {
+	g := local.graph
 	if err := mayDescribe(ctx, r, g); err != nil || r.Unrestricted {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	topics := guardingTopics(g)
+	topics := append(guardingTopics(g), local.pipeline.MatchedTopics()...)
 	rights, err := r.Client().TopicRights(ctx, topics...)
 	if err != nil {
 		return err
@@ -67,13 +69,18 @@ func mayReadState(ctx context.Context, r *api.Request, g *dsl.Graph) error {
 }
 
 // guardingTopics returns the topics that a pipeline reads and writes. Other sources, such as
-// files, have no ACLs, so the topic that holds their positions stands in for them, and for topics that rows choose.
+// files, have no ACLs, so the topic that holds their positions stands in for them, and for topics that rows choose
+// or patterns have yet to match.
 func guardingTopics(g *dsl.Graph) []string {
 	var topics []string
 	for _, n := range g.Nodes {
 		switch {
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
-			topics = append(topics, connectors.LogTopic(n.Source))
+			selected := connector.LogTopics(n.Source)
+			topics = append(topics, selected.Names()...)
+			if selected.HasPatterns() {
+				topics = append(topics, g.Name+topicname.SplitsSuffix)
+			}
 		case n.Kind == dsl.Source, n.Kind == dsl.Sink && n.Sink.TopicPrefix != "":
 			topics = append(topics, g.Name+topicname.SplitsSuffix)
 		case n.Kind == dsl.Sink && n.Sink.Topic != "":

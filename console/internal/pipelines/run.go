@@ -77,7 +77,7 @@ func (r *run) addPoint() {
 // describeFor returns as much of the pipeline as the caller can see. Errors quote rows, so they
 // need the same rights.
 func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, error) {
-	if err := mayRead(ctx, caller, r.graph); err == nil {
+	if err := mayRead(ctx, caller, r); err == nil {
 		return r.describe(ctx), nil
 	} else if !denied(err) {
 		return Pipeline{}, err

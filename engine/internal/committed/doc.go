@@ -26,7 +26,7 @@
 //	recovery_*.go    what a take-over finds: moved offsets, lost records, recreated and restored topics
 //	fingerprint*.go  hashes that show which state and which sinks an edit affects
 //	state_*.go       for each operator: what it has emitted, which inputs it has had, which rows it lacks; replacing state
-//	source_*.go      for each source: where it began, marks, intakes, arrival times, the index of event times
+//	source_*.go      for each source: where it began, matched topics, marks, intakes, arrival times, the index of event times
 //	sink_*.go        for each sink: its outbox, its refreshes, and checks of its topic
 //	shards*.go       the records of several shards, merging them at a cut, and ending a broken layout
 //	rewind*.go       the points to which a pipeline can return, outdated records, and holes from compaction

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -47,6 +48,10 @@ type Epoch struct {
 	restored    map[string]string     // see Recorded.restored
 	frozen      []string              // see Recorded.frozen
 	Changelog   Extent
+
+	selected  []string    // see Recorded.selected
+	written   []string    // see writtenKey
+	unstarted []*dsl.Node // see loadUnstarted
 
 	Names          StableNames
 	Dropped        []string          // see Record.Dropped
@@ -177,6 +182,8 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.compactions = log.Epoch.Compactions
 	c.Rewinds, c.Refreshes = log.Epoch.Rewinds, log.Epoch.Refreshes
 	c.Reopened = log.Epoch.Reopened
+	c.loadPatterns(log)
+	c.loadUnstarted(log)
 	c.loadProvenance(log)
 	c.endPassedLosses()
 	return moved, nil
@@ -204,17 +211,22 @@ func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	return c.checkTopicID(c.plan.ChangelogTopic(), changelogID)
 }
 
-// AddSplits remembers which of a source's splits are partitions of a topic. It fails if that topic was recreated.
+// AddSplits remembers which of a source's splits are partitions of a topic. It fails if such a topic was recreated,
+// or with ErrTopicsChanged.
 func (c *Epoch) AddSplits(source *dsl.Node, splits []connectors.Split) error {
-	topic := c.plan.SourceTopic(source)
-	if topic == "" {
-		return nil
+	if err := c.checkMatchedTopics(source, splits); err != nil {
+		return err
 	}
+	topics := c.plan.SourceTopics(source)
 	for _, s := range splits {
-		if err := c.checkTopicID(topic, connectors.LogTopicID(s)); err != nil {
+		tp := logrange.OfSplit(topics, s.ID, s.Partition)
+		if tp.Topic == "" {
+			continue
+		}
+		if err := c.checkTopicID(tp.Topic, connectors.LogTopicID(s)); err != nil {
 			return err
 		}
-		c.topicSplits[SplitKey{source.Name, s.ID}] = client.TopicPartition{Topic: topic, Partition: s.Partition}
+		c.topicSplits[SplitKey{source.Name, s.ID}] = tp
 	}
 	return nil
 }
@@ -282,10 +294,10 @@ func (c *Epoch) PositionsOf(source string) map[string][]byte {
 	return of
 }
 
-// hasRead reports whether any partition of the source's topic has been committed.
-func (c *Epoch) hasRead(source *dsl.Node) bool {
-	for k := range c.topicSplits {
-		if k.Source == source.Name && c.positions[k].Known {
+// hasRead reports whether any partition of a source's topic has been committed.
+func (c *Epoch) hasRead(source *dsl.Node, topic string) bool {
+	for k, tp := range c.topicSplits {
+		if tp.Topic == topic && k.Source == source.Name && c.positions[k].Known {
 			return true
 		}
 	}
@@ -372,7 +384,7 @@ func (c *Epoch) recreatedError(topic, format string, args ...any) error {
 	advice := startOver(c.plan)
 	for _, f := range c.plan.Sources {
 		switch {
-		case c.plan.SourceTopic(f.Head) != topic || plan.HasIntake(f.Head):
+		case !c.plan.SourceTopics(f.Head).Has(topic) || plan.HasIntake(f.Head):
 		case adoptable(c.plan, f.Head):
 			advice = "to keep all state and results, and add all records of a new topic of that name, run with --accept-gap once it exists; " + restoreAdvice + advice
 		default:

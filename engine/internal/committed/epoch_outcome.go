@@ -163,6 +163,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 			}
 		}
 	}
+	c.keepFrozen(r)
 	return o.writeEpoch(r)
 }
 
@@ -219,7 +220,7 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.versioned = o.versioned
 	c.Changelog = o.changelog
 	c.mustCommit = false
-	c.forgotten = nil
+	c.forgotten, c.unstarted = nil, nil
 	c.advancePositions(o)
 	c.advanceMarks(o)
 	c.advanceVerdicts(o)

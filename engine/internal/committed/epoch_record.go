@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
-	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -135,13 +135,12 @@ func (r *Record) Position(tp client.TopicPartition) (SplitState, bool) {
 	return s, ok
 }
 
-// OffsetsIn yields the recorded offsets of a topic's partitions, in no order.
-func (r *Record) OffsetsIn(topic string) iter.Seq2[client.TopicPartition, int64] {
+// OffsetsIn yields the recorded offsets of the selected topics' partitions, in no order.
+func (r *Record) OffsetsIn(topics topicname.Selection) iter.Seq2[client.TopicPartition, int64] {
 	return func(yield func(client.TopicPartition, int64) bool) {
 		for name, offset := range r.Offsets {
-			number, ours := strings.CutPrefix(name, topic+"/")
-			partition, err := strconv.ParseInt(number, 10, 32)
-			if ours && err == nil && !yield(client.TopicPartition{Topic: topic, Partition: int32(partition)}, offset) {
+			topic, partition := topicname.CutPartition(name)
+			if topics.Has(topic) && !yield(client.TopicPartition{Topic: topic, Partition: partition}, offset) {
 				return
 			}
 		}
@@ -206,11 +205,15 @@ type Recorded struct {
 	groupOffsets map[client.TopicPartition]client.Committed
 
 	adopted        []string // source topics that the scan treats as new; see recovery_recreated_topics.go
-	beforeAdoption *Record  // Epoch as it was committed; nil unless a topic is adopted or restored
+	beforeAdoption *Record  // Epoch as it was committed; nil unless a topic is adopted or restored, or has left or returned
+
+	// See source_topic_patterns.go.
+	selected []string // the sorted topics that exist and that the sources read
+	left     []string // the topics that have left since the last epoch
 
 	// See recovery_restored_topics.go.
 	restored      map[string]string // by restored topic: a description of the records that it lacks, or ""
-	frozen        []string          // restored topics that the shards must not read until their next cut
+	frozen        []string          // restored or deleted topics that the shards must not read until their next cut
 	committedSide sideRecords       // nil if side is as it was committed
 }
 

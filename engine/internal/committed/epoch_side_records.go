@@ -63,6 +63,17 @@ func (c *Epoch) sideValue(key string) []byte {
 // sideRecord reads a side record as the recovery scan has it, and reports whether the record exists.
 func (l *Recorded) sideRecord(key string, into any) bool { return decodeSide(l.side[key], into) }
 
+// changeSideRecord changes a side record in a recovery scan, so that the next epoch writes it. A nil value deletes it.
+func (l *Recorded) changeSideRecord(key string, value []byte) {
+	if l.committedSide == nil {
+		l.committedSide = maps.Clone(l.side)
+	}
+	if _, known := l.committedSide[key]; !known {
+		l.committedSide[key] = nil
+	}
+	l.side[key] = value
+}
+
 // sideKeys returns the sorted keys of the next epoch's side records that have a prefix.
 func (c *Epoch) sideKeys(prefix string) []string {
 	all := merged(c.side, c.newSide)

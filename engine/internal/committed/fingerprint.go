@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/kafka/restoredtopic"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
@@ -169,7 +170,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	return f
 }
 
-// Inputs describes what a graph reads: the topics by name, and all other sources only by their verbs, since two paths or
+// Inputs describes what a graph reads: the topics by name or pattern, and all other sources only by their verbs, since two paths or
 // addresses can lead to the same rows.
 func Inputs(g *dsl.Graph) (inputs []string) {
 	for _, n := range g.Nodes {
@@ -179,6 +180,13 @@ func Inputs(g *dsl.Graph) (inputs []string) {
 	}
 	slices.Sort(inputs)
 	return slices.Compact(inputs)
+}
+
+// MayShareRows reports whether two of the results of Inputs can stand for the same rows.
+func MayShareRows(a, b string) bool {
+	verb, topics, _ := strings.Cut(a, " ")
+	otherVerb, others, _ := strings.Cut(b, " ")
+	return a == b || verb == otherVerb && topicname.Selection(topics).Overlaps(topicname.Selection(others))
 }
 
 // HeldRows returns a new operators.HeldRows of an operator that buffers rows.

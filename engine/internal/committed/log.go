@@ -142,7 +142,7 @@ func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
 func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split string) ([]byte, error) {
 	at := last.Position(source, split)
 	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]
-	if at.Known || at.Position != nil || !isTopic || !last.hasRead(source) {
+	if at.Known || at.Position != nil || !isTopic || !last.hasRead(source, tp.Topic) {
 		return at.Position, nil
 	}
 	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)

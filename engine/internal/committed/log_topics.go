@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
@@ -100,15 +101,15 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 // EnsureTopics creates missing source, sink and internal topics. If again is set, it leaves out the topics of sources:
 // they were deleted while the pipeline ran, and an empty topic would block their restore from a backup.
 func (l *Log) EnsureTopics(ctx context.Context, again bool) error {
-	var absent []*dsl.Node
+	var absent map[string]*dsl.Node
 	if !again {
-		absent = l.absentSources(ctx)
+		absent = l.absentTopics(ctx)
 	}
 	if err := l.createTopics(ctx, again); err != nil {
 		return fmt.Errorf("create the pipeline's topics: %w", err)
 	}
-	for _, n := range absent {
-		l.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
+	for _, topic := range slices.Sorted(maps.Keys(absent)) {
+		l.logger.Warn("created the missing topic of a source; check its name", "source", absent[topic].Name, "topic", topic)
 	}
 	if len(l.plan.Stages) > 0 {
 		l.limitSegmentAge(ctx)
@@ -134,7 +135,7 @@ func (l *Log) createTopics(ctx context.Context, again bool) error {
 		specs = append(specs, ChangelogSpec(l.plan))
 	}
 	for _, n := range l.plan.Intakes() {
-		specs = append(specs, TrimmedSpec(l.plan.SourceTopic(n), 1))
+		specs = append(specs, TrimmedSpec(l.plan.IntakeOf(n), 1))
 	}
 	if l.plan.HasArrivalsTopic() {
 		spec, err := l.arrivalsSpec(ctx)
@@ -173,15 +174,14 @@ func (l *Log) CheckSinkTopics(ctx context.Context) error {
 	return nil
 }
 
-// absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
-func (l *Log) absentSources(ctx context.Context) []*dsl.Node {
-	var absent []*dsl.Node
-	for _, n := range l.plan.Graph.Nodes {
-		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
-			continue
-		}
-		if _, err := l.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
-			absent = append(absent, n)
+// absentTopics returns the source of each named topic that does not exist, which suggests a misspelt name.
+func (l *Log) absentTopics(ctx context.Context) map[string]*dsl.Node {
+	absent := map[string]*dsl.Node{}
+	for _, f := range l.plan.Sources {
+		for _, topic := range connector.LogTopics(f.Head.Source).Names() {
+			if _, err := l.client.DescribeTopic(ctx, topic); errors.Is(err, client.ErrUnknownTopic) {
+				absent[topic] = f.Head
+			}
 		}
 	}
 	return absent

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -77,6 +78,7 @@ type Resumption struct {
 	at       map[client.TopicPartition]SplitState
 	adopted  []string          // see Recorded.adopted
 	restored map[string]string // see Recorded.restored
+	left     []string          // see Recorded.left
 	Moved    *OffsetsMoved     // Current holds only the offsets that were moved
 	Rewound  []*dsl.Node       // sources that read rows again, unless the user has accepted that
 	Gaps     []Loss            // unread records that are gone, counted in offsets
@@ -102,12 +104,10 @@ func textsOf(losses []Loss) (texts []string) {
 func (l *Log) planResumption(ctx context.Context, s *RecoveryScan, policy ResumePolicy) (Resumption, error) {
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
 	r.adopted, r.restored = s.Recorded.adopted, s.Recorded.restored
+	r.left = s.Recorded.left
 	for _, f := range l.plan.Sources {
-		for tp := (client.TopicPartition{Topic: l.plan.SourceTopic(f.Head)}); ; tp.Partition++ {
-			start, exists := s.starts[tp]
-			if !exists {
-				break
-			}
+		for _, tp := range s.partitionsOf(l.plan.SourceTopics(f.Head)) {
+			start := s.starts[tp]
 			if !l.scansPartition(s.Recorded.Layout, tp) {
 				continue
 			}
@@ -135,6 +135,19 @@ func (l *Log) planResumption(ctx context.Context, s *RecoveryScan, policy Resume
 			connectors.ErrOutOfRange, l.plan.Graph.Name, firstOf(textsOf(r.Gaps)))
 	}
 	return r, nil
+}
+
+// partitionsOf returns the partitions that the scan has found in the selected topics.
+func (s *RecoveryScan) partitionsOf(topics topicname.Selection) (all []client.TopicPartition) {
+	for _, topic := range s.Recorded.TopicsOf(topics) {
+		for tp := (client.TopicPartition{Topic: topic}); ; tp.Partition++ {
+			if _, exists := s.starts[tp]; !exists {
+				break
+			}
+			all = append(all, tp)
+		}
+	}
+	return all
 }
 
 // sourceDecides stands for the offset of a partition that begins at its source's configured start.
@@ -176,13 +189,13 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 // ReadsAllAgain reports whether all partitions of some sources were moved back to where the pipeline began.
 func (r *Resumption) ReadsAllAgain(log *Recorded, sources []*dsl.Node, p *plan.Plan) bool {
 	for _, n := range sources {
-		for tp := range log.Epoch.OffsetsIn(p.SourceTopic(n)) {
+		for tp := range log.Epoch.OffsetsIn(p.SourceTopics(n)) {
 			if offset, _ := r.at[tp].Offset(); offset > log.Epoch.Origins[tp.String()].First {
 				return false
 			}
 		}
 	}
-	return !slices.ContainsFunc(sources, func(n *dsl.Node) bool { return p.SourceTopic(n) == "" && !n.Source.Whole })
+	return !slices.ContainsFunc(sources, func(n *dsl.Node) bool { return p.SourceTopics(n) == "" && !n.Source.Whole })
 }
 
 // DescribeMoves returns how the offsets were moved, in words.
@@ -204,6 +217,9 @@ func (r *Resumption) ReportMoved(logger *slog.Logger) {
 			continue
 		}
 		logger.Warn(fmt.Sprintf("topic %s was deleted and created again; continuing with the records of the new topic, and without any of the old one that were unread", topic))
+	}
+	if r.left != nil {
+		logger.Warn("topics were deleted, hidden by ACLs or left out by an edit; their rows stay counted, and any that were unread are missing: " + firstOf(r.left))
 	}
 	switch {
 	case len(r.Moved.Current) == 0:

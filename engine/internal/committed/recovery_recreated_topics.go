@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -21,7 +22,7 @@ import (
 // adoptable reports whether a source can continue in a recreated topic. A table cannot, since it would keep the rows that
 // the new topic lacks.
 func adoptable(p *plan.Plan, source *dsl.Node) bool {
-	return p.SourceTopic(source) != "" && !plan.HasIntake(source) && !p.IsTableSource(source)
+	return p.SourceTopics(source) != "" && !plan.HasIntake(source) && !p.IsTableSource(source)
 }
 
 // Recreated reports whether a source topic has the name of an input's topic, but another ID.
@@ -33,10 +34,11 @@ func (l *Recorded) Recreated(in Input) bool {
 // recreatedTopics returns the adoptable topics whose present ID in ids differs from their ID in any of the records.
 func (l *Log) recreatedTopics(ids map[string]string, records ...Record) (topics []string) {
 	for _, f := range l.plan.Sources {
-		topic := l.plan.SourceTopic(f.Head)
-		differs := func(r Record) bool { return r.TopicIDs[topic] != "" && r.TopicIDs[topic] != ids[topic] }
-		if adoptable(l.plan, f.Head) && ids[topic] != "" && slices.ContainsFunc(records, differs) {
-			topics = append(topics, topic)
+		for _, topic := range l.plan.SourceTopics(f.Head).Names() {
+			differs := func(r Record) bool { return r.TopicIDs[topic] != "" && r.TopicIDs[topic] != ids[topic] }
+			if adoptable(l.plan, f.Head) && ids[topic] != "" && slices.ContainsFunc(records, differs) {
+				topics = append(topics, topic)
+			}
 		}
 	}
 	return topics
@@ -66,13 +68,11 @@ func (l *Log) adoptTopics(ctx context.Context, s *RecoveryScan, topics map[strin
 // replaces the maps that it changes.
 func (r *Record) resetToNewTopic(t *client.Topic, id string) {
 	watermark := columnar.MaxTime
-	for tp := range r.OffsetsIn(t.Name) {
+	for tp := range r.OffsetsIn(topicname.Selection(t.Name)) {
 		at, _ := r.Position(tp)
 		watermark = min(watermark, at.Watermark)
 	}
-	r.Offsets, r.Watermarks = withoutTopic(r.Offsets, t.Name), withoutTopic(r.Watermarks, t.Name)
-	r.Highest, r.Origins = withoutTopic(r.Highest, t.Name), withoutTopic(r.Origins, t.Name)
-	r.Compactions = withoutTopic(r.Compactions, t.Name)
+	r.dropPartitions(t.Name)
 	r.TopicIDs = merged(r.TopicIDs, map[string]string{t.Name: id})
 	for _, tp := range logrange.Partitions(t.Name, len(t.Partitions)) {
 		r.Offsets[tp.String()], r.Origins[tp.String()] = 0, Origin{}
@@ -80,6 +80,13 @@ func (r *Record) resetToNewTopic(t *client.Topic, id string) {
 			r.Watermarks[tp.String()] = watermark
 		}
 	}
+}
+
+// dropPartitions removes what the record has of a topic's partitions. It replaces the maps that it changes.
+func (r *Record) dropPartitions(topic string) {
+	r.Offsets, r.Watermarks = withoutTopic(r.Offsets, topic), withoutTopic(r.Watermarks, topic)
+	r.Highest, r.Origins = withoutTopic(r.Highest, topic), withoutTopic(r.Origins, topic)
+	r.Compactions = withoutTopic(r.Compactions, topic)
 }
 
 // withoutTopic returns a new map with the entries of other topics' partitions.

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/kafka/restoredtopic"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -22,7 +23,7 @@ import (
 //     and the old topic becomes a former input, as in recovery_recreated_topics.go.
 //  3. One commit does that for all partitions. So shards first drain to a cut, under the old ID and without reading.
 
-// AwaitsCut reports whether a shard must read no source, since a topic was restored during its layout.
+// AwaitsCut reports whether a shard must read no source, since a topic was restored or has left during its layout.
 func (s *RecoveryScan) AwaitsCut() bool { return s.Recorded.frozen != nil }
 
 // Restored reports whether the topic of a table's sink has ever been restored.
@@ -31,10 +32,16 @@ func (s *RecoveryScan) Restored(sink *dsl.Node) bool { return s.restoredTargets[
 // followRestored changes the scan so that it continues in the source topics that were restored since the last epoch.
 func (l *Log) followRestored(ctx context.Context, s *RecoveryScan, topics map[string]*client.Topic, policy ResumePolicy) (err error) {
 	log := s.Recorded
+	var read []string
 	for _, f := range l.plan.Sources {
-		t := topics[l.plan.SourceTopic(f.Head)]
+		if !plan.HasIntake(f.Head) {
+			read = append(read, log.TopicsOf(l.plan.SourceTopics(f.Head))...)
+		}
+	}
+	for _, name := range read {
+		t := topics[name]
 		switch {
-		case plan.HasIntake(f.Head) || !restoredtopic.Is(t):
+		case !restoredtopic.Is(t):
 		case log.Layout.Distributed() && !l.readOnly:
 			err = l.freezeRestored(ctx, s, t.Name)
 		case log.Recreated(Input{Topic: t.Name, TopicID: log.Epoch.TopicIDs[t.Name]}):
@@ -119,11 +126,10 @@ func (l *Recorded) saveCommittedRecord() {
 // replaceTopicID replaces a topic's ID in all side records. It can replace bytes blindly, because an ID is too long to
 // occur by chance.
 func (l *Recorded) replaceTopicID(was, now string) {
-	if l.committedSide == nil {
-		l.committedSide = maps.Clone(l.side)
-	}
 	for key, value := range l.side {
-		l.side[key] = bytes.ReplaceAll(value, []byte(was), []byte(now))
+		if bytes.Contains(value, []byte(was)) {
+			l.changeSideRecord(key, bytes.ReplaceAll(value, []byte(was), []byte(now)))
+		}
 	}
 }
 
@@ -131,7 +137,7 @@ func (l *Recorded) replaceTopicID(was, now string) {
 // beyond these ends. It replaces the maps that it changes.
 func (r *Record) limitTo(topic string, ends map[int32]int64) (lost []string) {
 	r.Offsets, r.Origins = merged(r.Offsets, nil), merged(r.Origins, nil)
-	for tp, offset := range r.OffsetsIn(topic) {
+	for tp, offset := range r.OffsetsIn(topicname.Selection(topic)) {
 		end := ends[tp.Partition]
 		if offset > end {
 			r.Offsets[tp.String()] = end

@@ -70,6 +70,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	if s.trimmedTargets, err = l.findTrimmedTargets(ctx, s.Recorded.Epoch.Refreshes); err != nil {
 		return nil, err
 	}
+	l.followPatterns(s, topics)
 	if err := l.followRestored(ctx, s, topics, policy); err != nil {
 		return nil, err
 	}
@@ -125,7 +126,7 @@ func (l *Log) scanTopics(ctx context.Context, s *RecoveryScan) (map[string]*clie
 		topics[need.Name] = t
 		maps.Copy(s.starts, starts)
 	}
-	return topics, nil
+	return topics, l.scanMatchedTopics(ctx, s, topics)
 }
 
 // checkTopics fails if a topic has been deleted or recreated since the last epoch, if state_partitions has changed, or if

@@ -55,7 +55,7 @@ func (o *Outcome) AddSetBack() error {
 	}
 	for _, source := range c.setBack {
 		for key, at := range c.positions {
-			if key.Source != source.Name || c.plan.SourceTopic(source) != "" { // the watermarks of partitions are in the epoch's own record
+			if key.Source != source.Name || c.plan.SourceTopics(source) != "" { // the watermarks of partitions are in the epoch's own record
 				continue
 			}
 			if err := o.AddSplit(source, key.Split, at); err != nil {
@@ -94,9 +94,9 @@ func (c *Epoch) mapWatermarks(s *RecoveryScan, source *dsl.Node, replace func(in
 			s.Recorded.Splits[key] = at
 		}
 	}
-	topic, recorded := c.plan.SourceTopic(source), s.Recorded.Epoch.Watermarks
+	topics, recorded := c.plan.SourceTopics(source), s.Recorded.Epoch.Watermarks
 	for tp, at := range s.Resume.at {
-		if tp.Topic != topic {
+		if !topics.Has(tp.Topic) {
 			continue
 		}
 		at.Watermark = replace(at.Watermark)

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -108,24 +108,26 @@ func (c *Epoch) RewoundInputs() (all []ChainRewind) {
 	return all
 }
 
-// OutdatedIn returns the records that the pipeline skips in a topic.
-func (c *Epoch) OutdatedIn(topic string) (records []connector.Outdated) {
+// Outdated returns the records that the pipeline skips, by topic.
+func (c *Epoch) Outdated() map[string][]connector.Outdated {
+	records := map[string][]connector.Outdated{}
 	for _, r := range c.RewoundInputs() {
-		if r.Topic == topic {
-			records = append(records, r.Records...)
-		}
+		records[r.Topic] = append(records[r.Topic], r.Records...)
 	}
 	return records
 }
 
 // NewTopics returns the sources' topics in which the last epoch has no offsets.
 func (c *Epoch) NewTopics() (topics []string) {
-	for _, f := range c.plan.Sources {
-		if topic := connectors.LogTopic(f.Head.Source); topic != "" && len(maps.Collect(c.loaded.OffsetsIn(topic))) == 0 {
-			topics = append(topics, topic)
-		}
+	read := map[string]bool{}
+	for partition := range c.loaded.Offsets {
+		topic, _ := topicname.CutPartition(partition)
+		read[topic] = true
 	}
-	return topics
+	for _, f := range c.plan.Sources {
+		topics = append(topics, among(connector.LogTopics(f.Head.Source), c.selected)...)
+	}
+	return slices.DeleteFunc(topics, func(topic string) bool { return read[topic] })
 }
 
 // SkipOutdated makes the pipeline skip the records that some rewinds have outdated in its NewTopics, and makes the next

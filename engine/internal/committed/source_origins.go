@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
@@ -29,6 +30,10 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		return nil, nil
 	}
 	first, moves, err := beginner.Begin(ctx, split)
+	several := l.plan.SourceTopics(n).IsSeveral()
+	if err == nil && moves && several && !slices.Contains(last.unstarted, n) {
+		first, err = l.laterStart(ctx, last, tp)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +50,7 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		}
 		origin.Snapshot = new(ends[tp])
 	}
-	if moves {
+	if moves || several { // a layout must record the offsets and the ID of each topic that can leave
 		from = PositionOf(first)
 	}
 	if moves || origin != (Origin{}) {
@@ -55,6 +60,16 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		last.origins[tp.String()] = origin
 	}
 	return from, nil
+}
+
+// laterStart returns where a partition begins under `start: latest` after its source's first epoch. That option applies
+// only to the topics which the first epoch has had.
+func (l *Log) laterStart(ctx context.Context, last *Epoch, tp client.TopicPartition) (int64, error) {
+	if origin, began := last.origins[tp.String()]; began {
+		return origin.First, nil
+	}
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
+	return starts[tp], err
 }
 
 // checkWholeTable fails if retention may have deleted rows of a table, whose partition begins at first. Compaction also

@@ -1,7 +1,7 @@
 package committed
 
 import (
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // Reading is whether a pipeline reads a topic as a stream or as a table. Epochs record it, because commands need it
@@ -19,12 +19,21 @@ const (
 func (c *Epoch) reads() map[string]Reading {
 	reads := map[string]Reading{}
 	for _, f := range c.plan.Sources {
-		switch topic := connectors.LogTopic(f.Head.Source); {
-		case topic == "":
-		case c.plan.IsTableSource(f.Head):
-			reads[topic] = AsTable
-		default:
-			reads[topic] = AsStream
+		reading := AsStream
+		if c.plan.IsTableSource(f.Head) {
+			reading = AsTable
+		}
+		topics := connector.LogTopics(f.Head.Source)
+		for _, topic := range topics.Names() {
+			reads[topic] = reading
+		}
+		if !topics.HasPatterns() {
+			continue
+		}
+		for k, tp := range c.topicSplits {
+			if k.Source == f.Head.Name {
+				reads[tp.Topic] = reading
+			}
 		}
 	}
 	return reads

@@ -2,11 +2,11 @@ package committed
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -83,7 +83,7 @@ func (c *Epoch) latestEventTime(n *dsl.Node, last *Record) int64 {
 			}
 		}
 		for partition, watermark := range last.Watermarks {
-			if strings.HasPrefix(partition, c.plan.SourceTopic(source)+"/") {
+			if topic, _ := topicname.CutPartition(partition); c.plan.SourceTopics(source).Has(topic) {
 				note(watermark)
 			}
 		}

@@ -32,13 +32,17 @@ const maxFiles = 128
 // maxGivenUp bounds the entries that GiveUpRows leaves for one source and input.
 const maxGivenUp = 8
 
+// maxFormerTopics keeps the inputs of a node far below the size of a record, however many topics come and go.
+const maxFormerTopics = 256
+
 // Input is a source whose rows reach a node, or once did.
 type Input struct {
 	Index  int    `json:"index"`            // among the node's inputs
 	Source string `json:"source,omitempty"` // stable name
 	Verb   string `json:"verb,omitempty"`
 	// A topic is the same input under any source's name. A source without a topic is identified by Source and Verb, and
-	// its position lists what it has read.
+	// its position lists what it has read. For a source of several topics, Topic is their topicname.Selection; each of
+	// these topics gets an entry of its own only once it is a former input.
 	Topic   string `json:"topic,omitempty"`
 	TopicID string `json:"topic_id,omitempty"`
 	// OutOfOrder is nil if the rows have no event time.
@@ -54,9 +58,15 @@ type Input struct {
 	GivenUp bool `json:"given_up,omitzero"`
 	// Files holds the last positions of the splits that were missing at a rewind, unless there are more than maxFiles.
 	Files map[string][]byte `json:"files,omitempty"`
+
+	selected map[string]string // for a present source of several topics: their hex IDs, by name
 }
 
+// is reports whether a recorded input is, or is among, a present input.
 func (in Input) is(other Input) bool {
+	if id, among := other.selected[in.Topic]; among {
+		other.Topic, other.TopicID = in.Topic, id
+	}
 	if in.Topic == "" {
 		return other.Topic == "" && in.Source == other.Source && (in.Verb == other.Verb || in.Verb == "" && !in.GivenUp)
 	}
@@ -106,9 +116,7 @@ func withGivenUp(inputs []Input, added Input) []Input {
 	}
 	if len(alike) >= maxGivenUp {
 		first, joined := inputs[alike[0]], &inputs[alike[1]]
-		if first.End == nil || joined.End != nil && *first.End > *joined.End {
-			joined.End = first.End
-		}
+		joined.extendTo(first.End)
 		joined.Files = nil
 		inputs = slices.Delete(inputs, alike[0], alike[0]+1)
 	}
@@ -159,7 +167,7 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 			present = append(present, c.inputOf(log, source, i))
 		}
 	}
-	for _, in := range recorded {
+	for _, in := range log.byTopic(recorded) {
 		if slices.ContainsFunc(present, in.is) || c.hasSnapshot(log, in) || c.passesCorrectedWindows(log, n, in) {
 			continue
 		}
@@ -173,7 +181,53 @@ func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []In
 		}
 		former = append(former, in)
 	}
-	return append(present, former...)
+	return append(present, withFewerTopics(former)...)
+}
+
+// byTopic replaces each input of several topics by an input for each of these topics that the last epoch has read.
+func (l *Recorded) byTopic(recorded []Input) (all []Input) {
+	last := cmp.Or(l.beforeAdoption, &l.Epoch)
+	for _, in := range recorded {
+		topics := topicname.Selection(in.Topic)
+		if !topics.IsSeveral() {
+			all = append(all, in)
+			continue
+		}
+		for _, topic := range last.inputTopics() {
+			in.Topic, in.TopicID = topic, last.TopicIDs[topic]
+			if gap, restored := l.restored[topic]; restored && gap == "" {
+				in.TopicID = l.sourceTopics[topic]
+			}
+			if topics.Has(topic) {
+				all = append(all, in)
+			}
+		}
+	}
+	return all
+}
+
+// withFewerTopics merges the oldest former topics beyond maxFormerTopics. A merged entry stays even if its topic returns.
+func withFewerTopics(former []Input) []Input {
+	for i := 0; len(former) > maxFormerTopics && i < len(former); {
+		first := former[i]
+		j := slices.IndexFunc(former[i+1:], func(in Input) bool { return in.Topic != "" && in.Index == first.Index && in.GivenUp == first.GivenUp })
+		if first.Topic == "" || j < 0 {
+			i++
+			continue
+		}
+		joined := &former[i+1+j]
+		joined.TopicID, joined.LastEpoch = "and others", max(joined.LastEpoch, first.LastEpoch)
+		joined.extendTo(first.End)
+		former = slices.Delete(former, i, i+1)
+	}
+	return former
+}
+
+// extendTo makes a former input cover rows up to another End too.
+func (in *Input) extendTo(end *int64) {
+	if end == nil || in.End != nil && *end > *in.End {
+		in.End = end
+	}
 }
 
 // hasSnapshot reports whether an input has become a table that a snapshot replaces, as when `snapshot: false` is removed.
@@ -221,7 +275,14 @@ func (c *Epoch) sourcesAt(n *dsl.Node, input int) []*dsl.Node {
 }
 
 func (c *Epoch) inputOf(log *Recorded, source *dsl.Node, index int) Input {
-	in := Input{Index: index, Source: c.StableName(source), Verb: source.Verb, Topic: c.plan.SourceTopic(source)}
+	topics := c.plan.SourceTopics(source)
+	in := Input{Index: index, Source: c.StableName(source), Verb: source.Verb, Topic: string(topics)}
+	if topics.IsSeveral() {
+		in.selected = map[string]string{}
+		for _, topic := range log.TopicsOf(topics) {
+			in.selected[topic] = log.sourceTopics[topic]
+		}
+	}
 	in.TopicID = cmp.Or(log.sourceTopics[in.Topic], log.Epoch.TopicIDs[in.Topic])
 	if t := source.EventTime; t != nil {
 		in.OutOfOrder = new(t.OutOfOrder.Microseconds())
@@ -241,7 +302,10 @@ func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
 	}
 	outOfOrder := int64(0) // a former source's out_of_order is unknown, so assume the largest in the pipeline
 	for _, f := range c.plan.Sources {
-		topics[c.plan.SourceTopic(f.Head)], sources[c.StableName(f.Head)] = false, false
+		for _, topic := range log.TopicsOf(c.plan.SourceTopics(f.Head)) {
+			topics[topic] = false
+		}
+		sources[c.StableName(f.Head)] = false
 		outOfOrder = max(outOfOrder, cmp.Or(f.Head.EventTime, &dsl.EventTime{}).OutOfOrder.Microseconds())
 	}
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
@@ -263,12 +327,12 @@ func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
 // HighestRead returns a bound of the event times of all rows that a source has read. It is MinTime if there were
 // none, and MaxTime if it is unknown.
 func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
-	if c.plan.SourceTopic(source) == "" {
+	if c.plan.SourceTopics(source) == "" {
 		end, _ := log.highestOf(c.inputOf(log, source, 0))
 		return end
 	}
 	end := columnar.MinTime
-	for tp, offset := range log.Epoch.OffsetsIn(c.plan.SourceTopic(source)) {
+	for tp, offset := range log.Epoch.OffsetsIn(c.plan.SourceTopics(source)) {
 		highest, known := c.HighestBefore(source, tp, offset)
 		if !known {
 			return columnar.MaxTime
@@ -281,7 +345,7 @@ func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
 // highestOf is like Epoch.HighestRead, but derives the bound from the committed watermarks. It also reports whether any
 // row was read.
 func (l *Recorded) highestOf(in Input) (end int64, read bool) {
-	if l.beforeAdoption != nil && l.Recreated(in) {
+	if l.beforeAdoption != nil && (l.Recreated(in) || slices.Contains(l.left, in.Topic)) {
 		l = &Recorded{Epoch: *l.beforeAdoption}
 	}
 	watermarks := map[string]int64{} // by split
@@ -295,7 +359,7 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 			watermarks[tp.String()] = watermark
 		}
 	}
-	for tp, offset := range l.Epoch.OffsetsIn(in.Topic) {
+	for tp, offset := range l.Epoch.OffsetsIn(topicname.Selection(in.Topic)) {
 		at, _ := l.Epoch.Position(tp)
 		if offset > l.Epoch.Origins[tp.String()].First {
 			watermarks[tp.String()] = at.Watermark

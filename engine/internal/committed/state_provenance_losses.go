@@ -158,7 +158,7 @@ func (c *Epoch) lossAsRecordedBy(n *dsl.Node, l StateLoss) StateLoss {
 func (c *Epoch) leastWatermark(n *dsl.Node) int64 {
 	var all []int64
 	for _, source := range plan.SourcesOf(n) {
-		for tp := range c.loaded.OffsetsIn(c.plan.SourceTopic(source)) {
+		for tp := range c.loaded.OffsetsIn(c.plan.SourceTopics(source)) {
 			at, _ := c.loaded.Position(tp)
 			all = append(all, at.Watermark)
 		}

@@ -412,7 +412,7 @@ func (b *Builder) newSplitTask(f *plan.Fragment, at Split, reader connectors.Rea
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), epochFull: b.env.EpochFull, stirred: &b.stirred,
 	}
 	t.setReader(b.ctx, at.Source, at.Split, reader)
-	t.acknowledges = b.env.Plan.SourceTopic(n) == "" && !n.Source.Rereads
+	t.acknowledges = b.env.Plan.SourceTopics(n) == "" && !n.Source.Rereads
 	t.asOf.began = b.began
 	t.distributed = b.link != nil
 	t.detachedFromSource = b.link.hasReleased(f)

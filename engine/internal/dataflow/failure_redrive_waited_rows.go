@@ -24,8 +24,8 @@ func newWaitedRows(p *plan.Plan, t *task) waitedRows {
 	w := waitedRows{t.node, map[string]string{}}
 	for _, f := range p.Sources {
 		passesOther := slices.ContainsFunc(f.Keyed, func(n *dsl.Node) bool { return n != t.node && plan.DownstreamOf(p.Graph, n)[t.node] })
-		if byArrival(f.Head) && !passesOther {
-			w.topics[f.Head.Name] = p.SourceTopic(f.Head)
+		if topics := p.SourceTopics(f.Head); byArrival(f.Head) && !passesOther && !topics.IsSeveral() { // a row's origin does not name its topic
+			w.topics[f.Head.Name] = string(topics)
 		}
 	}
 	return w

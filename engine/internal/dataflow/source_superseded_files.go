@@ -38,7 +38,7 @@ type successor struct {
 // newSuccession returns nil unless the splits of a source hold windows open after their ends. A topic's partition is never
 // superseded, since it grows beside the other partitions.
 func newSuccession(p *plan.Plan, source *dsl.Node, splits []Split) *succession {
-	if p.ReleasesAtEnd(source) || p.Tables[source] || p.SourceTopic(source) != "" || p.KeepsOwnWatermarks(source) {
+	if p.ReleasesAtEnd(source) || p.Tables[source] || p.SourceTopics(source) != "" || p.KeepsOwnWatermarks(source) {
 		return nil
 	}
 	return &succession{began: columnar.MinTime, live: slices.ContainsFunc(splits, func(s Split) bool { return !s.Superseded })}

@@ -13,15 +13,16 @@ import (
 // watermark header of a batch that was written after that rewind. It is safe for concurrent use.
 type RewindCheck func(ctx context.Context, topic string, header sinkwatermark.HeaderValue) error
 
-// StreamCheck fails if the topic of a source with plan.Plan.NeedsStreamTopic holds a table. It gets what the headers of
+// StreamCheck fails if a topic of a source with plan.Plan.NeedsStreamTopic holds a table. It gets what the headers of
 // the records that were read have shown. It is safe for concurrent use.
-type StreamCheck func(ctx context.Context, source *dsl.Node, contents sinkwatermark.Contents) error
+type StreamCheck func(ctx context.Context, source *dsl.Node, topic string, contents sinkwatermark.Contents) error
 
 // upstreamChecks stops a split before it delivers a batch with which results would be wrong: the records are a table's
 // changes, or the upstream pipeline was rewound, is hidden by ACLs, or has left out versions of a table.
 type upstreamChecks struct {
 	env    *Env
 	split  *splitTask
+	topic  string
 	reader connector.WatermarkReader
 
 	stream   connector.ContentsReader // nil unless the topic must hold a stream
@@ -38,6 +39,7 @@ func newUpstreamChecks(env *Env, s *splitTask) *upstreamChecks {
 		return nil
 	}
 	c := &upstreamChecks{env: env, split: s, reader: reader}
+	c.topic, _ = env.Plan.SourceTopics(s.node).PartitionOf(s.split.ID, s.split.Partition)
 	if !env.Plan.IsTableSource(s.node) {
 		c.checked = map[int64]bool{}
 	}
@@ -73,7 +75,7 @@ func (c *upstreamChecks) checkRewind(ctx context.Context, header sinkwatermark.H
 	if header.Rewind == 0 || c.checked == nil || c.checked[header.Rewind] {
 		return nil
 	}
-	err := c.env.CheckRewind(ctx, c.env.Plan.SourceTopic(c.split.node), header)
+	err := c.env.CheckRewind(ctx, c.topic, header)
 	c.checked[header.Rewind] = err == nil
 	return err
 }
@@ -82,7 +84,7 @@ func (c *upstreamChecks) checkStream(ctx context.Context, records int64) error {
 	if c.stream == nil || records == 0 || c.isStream && !c.stream.Contents().IsTable() {
 		return nil
 	}
-	err := c.env.CheckStream(ctx, c.split.node, c.stream.Contents())
+	err := c.env.CheckStream(ctx, c.split.node, c.topic, c.stream.Contents())
 	c.isStream = err == nil
 	return err
 }

@@ -19,7 +19,7 @@ type writerBound struct {
 // boundOf returns the bound of a chain that begins at head.
 func (b *Builder) boundOf(head *dsl.Node) (bound chainBound) {
 	for _, source := range b.env.Plan.SourcesWithoutBound(head) {
-		if b.link != nil && source != head && b.env.Plan.SourceTopic(source) != "" {
+		if b.link != nil && source != head && b.env.Plan.SourceTopics(source) != "" {
 			continue // only another shard may have seen the headers
 		}
 		if b.writerBounds[source] == nil {

@@ -143,7 +143,7 @@ func (r *Replay) needs() access.Needs {
 		n.Topics = append(n.Topics, plan.Topic{Name: t.Name, Reads: true})
 	}
 	for _, f := range p.Sources {
-		if topic := p.SourceTopic(f.Head); topic != "" {
+		for _, topic := range p.SourceTopics(f.Head).Names() {
 			n.Topics = append(n.Topics, plan.Topic{Name: topic, Reads: true})
 		}
 	}

@@ -174,7 +174,7 @@ func mayBeTruncated(l *deadletter.Letter) bool {
 // "".
 func (s *selection) useLetter(c *choice) string {
 	gone := ""
-	if s.options.Plan.SourceTopic(c.source) != "" {
+	if s.options.Plan.SourceTopics(c.source) != "" {
 		gone = "the record is gone from its topic, and "
 	}
 	switch {

@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -23,9 +22,8 @@ func (s *selection) fetchOriginals(ctx context.Context) error {
 		if c.source == nil {
 			continue
 		}
-		if topic := s.options.Plan.SourceTopic(c.source); topic != "" {
-			partition, _ := strconv.ParseInt(strings.TrimPrefix(c.Record.Split, topic+"/"), 10, 32)
-			original, err := f.find(ctx, client.TopicPartition{Topic: topic, Partition: int32(partition)}, c.Record.Offset)
+		if topic, partition := topicname.CutPartition(c.Record.Split); s.options.Plan.SourceTopics(c.source).Has(topic) {
+			original, err := f.find(ctx, client.TopicPartition{Topic: topic, Partition: partition}, c.Record.Offset)
 			if err != nil {
 				return fmt.Errorf("read the record %s:%d again: %w", c.Record.Split, c.Record.Offset, err)
 			}

@@ -72,7 +72,7 @@ func newQueue(n *dsl.Node, p *plan.Plan, c *client.Client, hurry wait.Signal) *q
 }
 
 // Topic implements connector.IntakeReading.
-func (q *queue) Topic() string { return q.plan.SourceTopic(q.node) }
+func (q *queue) Topic() string { return q.plan.IntakeOf(q.node) }
 
 // Connected implements connector.IntakeReading.
 func (q *queue) Connected() bool { return q.connected.Load() }

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/recent"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -181,8 +182,8 @@ func (r *Rejections) add(l *rejectedList, row *RejectedRow, cause string) {
 	cause, _ = l.render.Text(cause, ErrorPartBytes)
 	row.At = time.Now()
 	row.Cause = strings.Clone(cause)
+	r.locate(row)
 	row.Split = r.graph.Hide(row.Split)
-	row.Topic = r.topicOf(row.Source)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if row.Source != "" && slices.ContainsFunc(l.rows, row.repeats) {
@@ -196,17 +197,16 @@ func (r *Rejections) add(l *rejectedList, row *RejectedRow, cause string) {
 	l.rows = append(l.rows, row)
 }
 
-// topicOf returns the topic of a source, or "" if it has none or its name must be hidden.
-func (r *Rejections) topicOf(source string) string {
+// locate sets a row's topic and partition, unless its source has no topic or the name must be hidden.
+func (r *Rejections) locate(row *RejectedRow) {
 	for _, n := range r.graph.Nodes {
-		if n.Kind != dsl.Source || n.Name != source {
+		if n.Kind != dsl.Source || n.Name != row.Source {
 			continue
 		}
-		if topic := connectors.LogTopic(n.Source); r.graph.Hide(topic) == topic {
-			return topic
+		if topic, partition := connector.LogTopics(n.Source).PartitionOf(row.Split, row.Partition); r.graph.Hide(topic) == topic {
+			row.Topic, row.Partition = topic, partition
 		}
 	}
-	return ""
 }
 
 func (r *RejectedRow) repeats(o *RejectedRow) bool {

@@ -27,6 +27,8 @@ import (
 
 // Progress holds what one shard adds to Stats. Tasks update it per batch, and the coordinator per epoch.
 type Progress struct {
+	matched sync.Map // see MatchedTopics
+
 	*worker
 	Life   Lifecycle
 	Causes diagnosis.Observer // nil except in a query

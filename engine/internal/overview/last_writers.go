@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -112,7 +113,10 @@ func addOwners(ctx context.Context, c *client.Client, writers map[string]bool, p
 // ReadsNone reports whether this log knows that a pipeline has had none of the inputs, which are committed.Inputs.
 func ReadsNone(ctx context.Context, c *client.Client, pipeline string, inputs []string) (bool, error) {
 	its, err := inputsOf(ctx, c, pipeline)
-	return len(its) > 0 && !slices.ContainsFunc(inputs, func(input string) bool { return slices.Contains(its, input) }), err
+	shared := func(input string) bool {
+		return slices.ContainsFunc(its, func(other string) bool { return committed.MayShareRows(input, other) })
+	}
+	return len(its) > 0 && !slices.ContainsFunc(inputs, shared), err
 }
 
 // inputsOf returns the committed.Inputs of a pipeline's last epoch, and those of the deleted pipelines of that name.

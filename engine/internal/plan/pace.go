@@ -19,7 +19,7 @@ func (p *Plan) FollowsClock() bool {
 // ReadsOnlyTopics reports whether all sources are endless topics that others write.
 func (p *Plan) ReadsOnlyTopics() bool {
 	return !slices.ContainsFunc(p.Sources, func(f *Fragment) bool {
-		return HasIntake(f.Head) || f.Head.Source.Bounded || p.SourceTopic(f.Head) == ""
+		return HasIntake(f.Head) || f.Head.Source.Bounded || p.SourceTopics(f.Head) == ""
 	})
 }
 

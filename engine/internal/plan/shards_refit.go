@@ -79,7 +79,7 @@ func (p *Plan) pathFromTopic(input []dsl.Edge) (path []dsl.Edge) {
 	for len(input) == 1 && !CarriesRejected(input[0]) {
 		path = slices.Insert(path, 0, input[0])
 		switch n := input[0].From; {
-		case n.Kind == dsl.Source && p.SourceTopic(n) != "" && !HasIntake(n) && p.TableKey(n) == nil && !AddsTimeColumn(n):
+		case n.Kind == dsl.Source && p.SourceTopics(n) != "" && !HasIntake(n) && p.TableKey(n) == nil && !AddsTimeColumn(n):
 			return path
 		case len(n.Inputs) != 1 || !n.Op.InPlace || n.Op.Calls > 0 || n.Op.Class != operators.Exact:
 			return nil

@@ -102,7 +102,7 @@ func (p *Plan) RefreshHeader(sink *dsl.Node) sinkwatermark.HeaderValue {
 func (p *Plan) movesByRows(source *dsl.Node) bool {
 	isKeyed := func(f *Fragment) bool { return f.Head == source && len(f.Keyed) > 0 }
 	t := source.EventTime
-	return p.SourceTopic(source) != "" && !t.Arrival && (t.Waits || t.Idle == 0 || !slices.ContainsFunc(p.Sources, isKeyed))
+	return p.SourceTopics(source) != "" && !t.Arrival && (t.Waits || t.Idle == 0 || !slices.ContainsFunc(p.Sources, isKeyed))
 }
 
 // KeepsSplitOrder reports whether a sink gets the rows of one source, with each split's rows in their original order.

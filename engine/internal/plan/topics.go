@@ -32,7 +32,7 @@ func (p *Plan) ArrivalsTopic() string { return p.Graph.Name + topicname.Arrivals
 // requires a column that shows the time, and offsets that identify the rows. The table of a join is left out, since its
 // watermark follows the stream.
 func (p *Plan) RecordsArrivals(source *dsl.Node) bool {
-	return AddsTimeColumn(source) && source.EventTime.Arrival && p.SourceTopic(source) != "" && !p.Tables[source] && !p.Temporary
+	return AddsTimeColumn(source) && source.EventTime.Arrival && p.SourceTopics(source) != "" && !p.Tables[source] && !p.Temporary
 }
 
 // HasArrivalsTopic reports whether RecordsArrivals holds for any source.
@@ -62,7 +62,7 @@ func (p *Plan) DistributedTopics() []Topic {
 	return []Topic{Compacted(p.ShardsTopic()), Trimmed(p.ExchangeTopic())}
 }
 
-// Topics returns the internal topics, and then the topics of the nodes in the graph's order.
+// Topics returns the internal topics, and then the topics that the nodes name, in the graph's order.
 func (p *Plan) Topics() []Topic {
 	all := []Topic{Compacted(p.SplitsTopic())}
 	if len(p.Stages) > 0 {
@@ -73,17 +73,15 @@ func (p *Plan) Topics() []Topic {
 	}
 	for _, n := range p.Graph.Nodes {
 		if HasIntake(n) {
-			all = append(all, Trimmed(p.SourceTopic(n)))
+			all = append(all, Trimmed(p.IntakeOf(n)))
 		}
-		topic := topicOf(n)
-		if topic == "" {
-			continue
+		for _, topic := range namedBy(n) {
+			i := slices.IndexFunc(all, func(t Topic) bool { return t.Name == topic })
+			if i < 0 {
+				i, all = len(all), append(all, Topic{Name: topic, Table: n.Table != nil})
+			}
+			all[i].Reads, all[i].Writes = all[i].Reads || n.Kind == dsl.Source, all[i].Writes || n.Kind == dsl.Sink
 		}
-		i := slices.IndexFunc(all, func(t Topic) bool { return t.Name == topic })
-		if i < 0 {
-			i, all = len(all), append(all, Topic{Name: topic, Table: n.Table != nil})
-		}
-		all[i].Reads, all[i].Writes = all[i].Reads || n.Kind == dsl.Source, all[i].Writes || n.Kind == dsl.Sink
 	}
 	return all
 }
@@ -91,11 +89,19 @@ func (p *Plan) Topics() []Topic {
 // NamedTopics returns the topics of a graph's sources and sinks.
 func NamedTopics(g *dsl.Graph) (topics []string) {
 	for _, n := range g.Nodes {
-		if topic := topicOf(n); topic != "" {
-			topics = append(topics, topic)
-		}
+		topics = append(topics, namedBy(n)...)
 	}
 	return topics
+}
+
+// HasPatterns reports whether any source selects topics by a pattern.
+func (p *Plan) HasPatterns() bool {
+	return slices.ContainsFunc(p.Sources, func(f *Fragment) bool { return p.SourceTopics(f.Head).HasPatterns() })
+}
+
+// Matches reports whether a source selects a topic by a pattern only.
+func (p *Plan) Matches(topic string) bool {
+	return slices.ContainsFunc(p.Sources, func(f *Fragment) bool { return p.SourceTopics(f.Head).Matches(topic) })
 }
 
 // ForwardedTo returns the topics whose records some sink forwards to the given topic.
@@ -144,14 +150,14 @@ func (p *Plan) NeedsStreamTopic(source *dsl.Node) bool {
 	})
 }
 
-func topicOf(n *dsl.Node) string {
-	switch n.Kind {
-	case dsl.Source:
-		return connectors.LogTopic(n.Source)
-	case dsl.Sink:
-		return n.Sink.Topic
+func namedBy(n *dsl.Node) []string {
+	switch {
+	case n.Kind == dsl.Source:
+		return connector.LogTopics(n.Source).Names()
+	case n.Kind == dsl.Sink && n.Sink.Topic != "":
+		return []string{n.Sink.Topic}
 	}
-	return ""
+	return nil
 }
 
 // Target returns the topic or file that a sink writes to, or "" if that is unknown.

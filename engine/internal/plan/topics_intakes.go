@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
@@ -29,14 +30,17 @@ func (p *Plan) IntakeTopic(stableName string) string {
 	return topicname.OfNode(p.Graph.Name, topicname.Intake, stableName)
 }
 
-// SourceTopic returns the topic that a source reads, which may be its intake, or "". It is safe for concurrent use.
+// SourceTopics returns the topics that a source reads, which may be its intake, or "". It is safe for concurrent use.
 // Until NameIntake has been called, it assumes the source's most likely stable name.
-func (p *Plan) SourceTopic(source *dsl.Node) string {
+func (p *Plan) SourceTopics(source *dsl.Node) topicname.Selection {
 	if !HasIntake(source) {
-		return connectors.LogTopic(source.Source)
+		return connector.LogTopics(source.Source)
 	}
-	return p.IntakeTopic(p.intakeName(source))
+	return topicname.Selection(p.IntakeOf(source))
 }
+
+// IntakeOf returns the intake topic of a source that has one; see SourceTopics.
+func (p *Plan) IntakeOf(source *dsl.Node) string { return p.IntakeTopic(p.intakeName(source)) }
 
 // Indexed reports whether the epochs record an event-time index of a source's partitions.
 func (p *Plan) Indexed(source *dsl.Node) bool {

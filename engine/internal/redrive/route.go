@@ -47,7 +47,7 @@ func newRoute(p *plan.Plan, source *dsl.Node, failedAt []string, rebuilt []*dsl.
 	r.before, r.behind = plan.Feeding(p.Graph, targets...), plan.DownstreamOf(p.Graph, targets...)
 	r.avoid(p, source, rebuilt)
 	several, direct := r.walk(p, source)
-	if p.SourceTopic(source) != "" && !r.behind[source] && plan.Unpacks(source) {
+	if p.SourceTopics(source) != "" && !r.behind[source] && plan.Unpacks(source) {
 		several = "a record of " + source.Name + " holds several rows"
 	}
 	switch {

@@ -25,8 +25,8 @@ func (r *Router) Source(name, split string) *dsl.Node {
 	topic := split[:max(strings.LastIndexByte(split, '/'), 0)]
 	var formerly *dsl.Node
 	for _, f := range r.Plan.Sources {
-		switch n, reads := f.Head, r.Plan.SourceTopic(f.Head); {
-		case reads != "" && reads == topic, reads == "" && n.Name == name:
+		switch n, reads := f.Head, r.Plan.SourceTopics(f.Head); {
+		case reads.Has(topic), reads == "" && n.Name == name:
 			return n
 		case reads == "" && (n.Was == name || r.StableName(n) == name):
 			formerly = n
@@ -77,7 +77,7 @@ func (r *Router) Refusal(source *dsl.Node, q *Request) string {
 		return fmt.Sprintf("the pipeline no longer has the source %s, or that reads another topic", q.Source)
 	case r.Rereads.ReadAgain(Place{q.Record.Split, q.Record.Offset}, q.Epoch):
 		return "the pipeline was rewound since, so it reads the record itself"
-	case r.Plan.TableKey(source) != nil && r.Plan.SourceTopic(source) == "":
+	case r.Plan.TableKey(source) != nil && r.Plan.SourceTopics(source) == "":
 		return fmt.Sprintf("%s is a table, and an old change could overwrite a newer row; change the row again where it comes from", source.Name)
 	}
 	route := r.route(source, q)

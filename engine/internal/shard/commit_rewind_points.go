@@ -83,7 +83,7 @@ func isLookup(f *plan.Fragment) bool { return f.Head.Op.Lookup }
 
 func (r *rewindPoints) usesTopics() bool {
 	return slices.ContainsFunc(r.Plan.Graph.Nodes, func(n *dsl.Node) bool {
-		return n.Kind == dsl.Source && r.Plan.SourceTopic(n) != "" || n.Kind == dsl.Sink && n.Sink.Topic+n.Sink.TopicPrefix != ""
+		return n.Kind == dsl.Source && r.Plan.SourceTopics(n) != "" || n.Kind == dsl.Sink && n.Sink.Topic+n.Sink.TopicPrefix != ""
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -145,7 +146,7 @@ func (s *Shard) checkForChanges(ctx context.Context, splits Splits) error {
 		return err
 	}
 	switch now, err := s.Discover(ctx); {
-	case errors.Is(err, client.ErrTopicRecreated):
+	case errors.Is(err, client.ErrTopicRecreated), errors.Is(err, committed.ErrTopicsChanged):
 		return err
 	case err != nil: // not fatal: the readers report a lasting problem
 		s.Logger.Warn("could not look for new splits; trying again later", "error", err, "wait", s.Plan.DiscoverEvery())

@@ -24,6 +24,7 @@ type situation struct {
 	takingOver bool // a take-over has failed, not an execution
 	stopping   bool // the run was asked to end
 	committed  bool // an epoch has committed since the pipeline was opened
+	topicLeft  bool // a topic that a pattern has matched is gone, or back
 
 	// The other fields are set only after the failure of an execution.
 	privateLog    bool // the shard has its log to itself, as in a backfill or a trial
@@ -77,7 +78,7 @@ func nextAction(err error, s situation) action {
 	}
 	regrouped := membership.MustRejoin(err) || s.leaseEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
 	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errRedriveAsked)
-	needsReview := errors.Is(err, errTargetRecreated) || errors.Is(err, committed.ErrCompacted)
+	needsReview := errors.Is(err, errTargetRecreated) || errors.Is(err, committed.ErrCompacted) || s.topicLeft || errors.Is(err, committed.ErrTopicsChanged)
 	switch {
 	case is[*connectors.BrokenError](err) && !s.privateLog && s.owned:
 		return reportBroken
@@ -145,7 +146,7 @@ func nextTakeOverAction(err error, s situation) action {
 		return reportDuplicate
 	case errors.Is(err, client.ErrNotAuthorized):
 		return afterDenial(s)
-	case retriable(err), membership.MustRejoin(err), errors.Is(err, client.ErrFenced):
+	case retriable(err), membership.MustRejoin(err), errors.Is(err, client.ErrFenced), s.topicLeft:
 		return backOff
 	}
 	return giveUpTakeOver

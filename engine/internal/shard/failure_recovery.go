@@ -19,7 +19,10 @@ import (
 // AfterTakeOver handles the failure of a take-over. It returns nil if the caller should try again.
 func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
 	s.failures++
-	return s.performAction(ctx, nextAction(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0}), err, 0)
+	return s.performAction(ctx, nextAction(err, situation{
+		takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
+		topicLeft: s.Plan.HasPatterns() && errors.Is(err, client.ErrUnknownTopic),
+	}), err, 0)
 }
 
 // AfterFailure ends the epoch of a failed execution. It returns nil if the caller should try again:
@@ -57,6 +60,7 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
 		privateLog: s.assignment == nil, distributed: s.Distributed(), leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
 		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1, lateTopicDeleted: s.lateTopicDeleted(ctx, err),
+		topicLeft: s.topicHasLeft(ctx, err),
 	}), err, written)
 }
 

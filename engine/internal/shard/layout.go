@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 )
 
 // A layout assigns input partitions and state partitions to shards. This file makes new layouts, and checks that a
@@ -115,8 +116,8 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 				continue // a finished split is already recorded, and there can be thousands
 			}
 			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark, Hold: at.Hold})
-			topic := s.Plan.SourceTopic(f.Head)
-			if !plan.InShardZero(f.Head) {
+			topic := logrange.OfSplit(s.Plan.SourceTopics(f.Head), at.ID, at.Partition).Topic
+			if !plan.InShardZero(f.Head) && topic != "" {
 				next.Input[topic] = append(next.Input[topic], int32(turn%next.Shards))
 				turn++
 			}
@@ -159,9 +160,11 @@ func (s *Shard) ownSplits(listed Splits) Splits {
 
 // readerOf returns the shard that reads a split, or -1 if the split is newer than the layout.
 func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
-	switch {
+	topics := s.Plan.SourceTopics(source)
+	switch tp := logrange.OfSplit(topics, split.ID, split.Partition); {
+	case topics.Matches(tp.Topic) && s.Last.Layout.Input[tp.Topic] == nil:
 	case !plan.InShardZero(source):
-		return s.Last.Layout.Reader(s.Plan.SourceTopic(source), split.Partition)
+		return s.Last.Layout.Reader(tp.Topic, tp.Partition)
 	case s.Last.Position(source, split.ID).Known:
 		return 0
 	}

@@ -240,7 +240,8 @@ func (s *Shard) Close() error {
 // Splits holds the splits of each source.
 type Splits = map[*dsl.Node][]connectors.Split
 
-// Discover lists the splits of all sources. It returns ErrTopicRecreated if a topic ID changed.
+// Discover lists the splits of all sources. It returns ErrTopicRecreated if a topic ID changed, and can return
+// committed.ErrTopicsChanged.
 func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 	splits := Splits{}
 	s.Last.ForgetSplits(nil) // splits that were gone may have returned
@@ -249,7 +250,10 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 			r.Resume(s.Last.PositionsOf(n.Name))
 		}
 		if skipping, ok := src.(connector.SkippingSource); ok {
-			skipping.Skip(s.Last.OutdatedIn(s.Plan.SourceTopic(n)))
+			skipping.Skip(s.Last.Outdated())
+		}
+		if selecting, ok := src.(connector.SelectingSource); ok && s.Plan.SourceTopics(n).HasPatterns() {
+			selecting.Select(s.Last.Selector(n))
 		}
 		var err error
 		if splits[n], err = src.Splits(ctx); err != nil {
@@ -258,6 +262,9 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 		if err := s.Last.AddSplits(n, splits[n]); err != nil {
 			return nil, err
 		}
+	}
+	if s.Plan.HasPatterns() {
+		s.Progress.AddMatchedTopics(s.Last.MatchedTopics())
 	}
 	return splits, nil
 }

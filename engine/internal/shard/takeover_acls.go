@@ -33,6 +33,9 @@ func (r Rights) needs() access.Needs {
 	for _, n := range r.Plan.Outboxes() {
 		topics = append(topics, plan.Trimmed(r.Plan.OutboxTopic(r.last.StableName(n))))
 	}
+	for _, topic := range r.last.MatchedTopics() {
+		topics = append(topics, plan.Topic{Name: topic, Reads: true})
+	}
 	if r.last.Layout.Distributed() {
 		topics = append(topics, r.Plan.DistributedTopics()...)
 	}

@@ -11,8 +11,8 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/net/tracecontext"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -53,7 +53,8 @@ func (r *Recorder) NewTask() *Task {
 // Read adds a pending span for each sampled row that a source has read.
 func (t *Task) Read(source *dsl.Node, b *columnar.Batch) {
 	if t != nil && b.Traces != nil {
-		t.addRows(pendingSpan{op: process, node: source.Name, topic: connectors.LogTopic(source.Source)}, b)
+		topic, partition := connector.LogTopics(source.Source).PartitionOf(b.Pos.Split, b.Pos.Partition)
+		t.addRows(pendingSpan{op: process, node: source.Name, topic: topic, partition: partition}, b)
 	}
 }
 
@@ -90,7 +91,7 @@ func (t *Task) addRows(n pendingSpan, b *columnar.Batch) {
 			continue
 		}
 		if n.op == process {
-			n.partition, n.offset = b.Pos.Partition, b.Pos.Offset[row]
+			n.offset = b.Pos.Offset[row]
 		}
 		if !t.add(n, context) {
 			return

@@ -148,7 +148,7 @@ func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, sou
 			at.Watermark = arrival
 		}
 		// A new or retired file did not hold windows open in the last epoch.
-		absent := p.SourceTopic(n) == "" && !unread && (!at.Known || i >= len(listed[n]))
+		absent := p.SourceTopics(n) == "" && !unread && (!at.Known || i >= len(listed[n]))
 		if absent {
 			at.Watermark = max(at.Watermark, reached)
 		}

@@ -204,6 +204,8 @@ func formerGap(p past, in committed.Input) gap {
 		cause = fmt.Sprintf("source %s has read input that it no longer has", in.Source)
 	} else if p.recorded.Recreated(in) {
 		cause = fmt.Sprintf("topic %s was deleted and created again", in.Topic)
+	} else if p.plan.Matches(in.Topic) {
+		cause = fmt.Sprintf("topic %s was deleted, or the ACLs hide it", in.Topic)
 	}
 	return newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
 }

@@ -116,7 +116,7 @@ func (r *rewind) checkArrivalTimes(n *dsl.Node) {
 	}
 	downstream := plan.DownstreamOf(r.plan.Graph, n)
 	usesTime := func(op *dsl.Node) bool { return downstream[op] && plan.Keyed(op) && op.Op.Class == operators.Arrival }
-	isInput := func(in committed.ChainRewind) bool { return in.Topic == r.plan.SourceTopic(n) }
+	isInput := func(in committed.ChainRewind) bool { return r.plan.SourceTopics(n).Has(in.Topic) }
 	if slices.ContainsFunc(r.chain.pending, isInput) && (stampsSink || slices.ContainsFunc(r.plan.Graph.Nodes, usesTime)) {
 		cause := fmt.Sprintf("the rows of source %s are written again as new records, which have yet to arrive", n.Name)
 		r.requireAcceptGap(newGap(cause, columnar.MaxTime), "they would get the present time; to keep their times, stamp them in the first pipeline of the chain")

@@ -154,7 +154,7 @@ func (all *replays) inspect(ctx context.Context, n *dsl.Node, source connectors.
 	if err != nil {
 		return fmt.Errorf("list splits: %w", err)
 	}
-	if all.plan.SourceTopic(n) != "" {
+	if all.plan.SourceTopics(n) != "" {
 		return all.inspectTopic(ctx, n, source, listed, r)
 	}
 	return all.inspectSplits(ctx, n, source, listed, positions, r)
@@ -235,7 +235,7 @@ func highestAt(source *dsl.Node, at committed.SplitState) int64 {
 func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connectors.Source, listed []connectors.Split, r *replay) error {
 	var read []client.TopicPartition
 	for _, s := range listed {
-		tp := client.TopicPartition{Topic: all.plan.SourceTopic(n), Partition: s.Partition}
+		tp := logrange.OfSplit(all.plan.SourceTopics(n), s.ID, s.Partition)
 		if at, known := all.recorded.Epoch.Position(tp); known {
 			end, _ := at.Offset()
 			r.partitions, read = append(r.partitions, partitionReplay{split: s, tp: tp, end: end}), append(read, tp)

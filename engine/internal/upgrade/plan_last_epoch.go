@@ -33,7 +33,7 @@ func (p past) hadInput(nodes ...*dsl.Node) bool {
 		if n.Kind != dsl.Source {
 			return false
 		}
-		for _, offset := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopic(n)) {
+		for _, offset := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopics(n)) {
 			if offset > 0 {
 				return true
 			}
@@ -84,7 +84,7 @@ func (p past) highestKnownEventTime(n *dsl.Node) int64 {
 	t := columnar.MinTime
 	for _, source := range plan.SourcesOf(n) {
 		t = max(t, p.last.SourceWatermark(source, nil))
-		for tp := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopic(source)) {
+		for tp := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopics(source)) {
 			at, _ := p.recorded.Epoch.Position(tp)
 			t = max(t, at.Watermark)
 		}

@@ -104,7 +104,7 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 func (r *rewind) findEnds(ctx context.Context) error {
 	ends := r.chain.ends
 	for _, f := range r.plan.Sources {
-		if len(r.link.Inputs) > 0 || r.plan.SourceTopic(f.Head) == "" {
+		if len(r.link.Inputs) > 0 || r.plan.SourceTopics(f.Head) == "" {
 			continue
 		}
 		read, err := r.replays.of(ctx, f.Head)
@@ -221,11 +221,14 @@ func (r *rewind) closingWatermark() int64 {
 func (r *rewind) planChainInputs() {
 	for _, f := range r.plan.Sources {
 		n := f.Head
-		i := slices.IndexFunc(r.chain.pending, func(in committed.ChainRewind) bool { return in.Topic == r.plan.SourceTopic(n) })
-		if i < 0 {
+		pending := slices.DeleteFunc(slices.Clone(r.chain.pending), func(in committed.ChainRewind) bool { return !r.plan.SourceTopics(n).Has(in.Topic) })
+		if len(pending) == 0 {
 			continue
 		}
-		in := r.chain.pending[i]
+		in := pending[0]
+		if i := slices.IndexFunc(pending, func(in committed.ChainRewind) bool { return len(in.Cowriters) > 0 }); i >= 0 && r.plan.SourceTopics(n).IsSeveral() {
+			in = pending[i]
+		}
 		if _, skips := r.sources[n].(connector.SkippingSource); !skips {
 			r.refuse(n, "it cannot skip the outdated records of topic %s; use the connector topic", in.Topic)
 		}

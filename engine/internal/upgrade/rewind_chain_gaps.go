@@ -49,7 +49,7 @@ func (r *rewind) checkChainHistory() {
 	for _, f := range r.plan.Sources {
 		switch n := f.Head; {
 		case r.plan.IsTableSource(n) || r.positionsOf(n) == nil:
-		case r.plan.SourceTopic(n) != "":
+		case r.plan.SourceTopics(n) != "":
 			r.checkOrigins(n)
 		default:
 			for _, g := range r.replays.known[n].gaps {
@@ -83,7 +83,7 @@ func (r *rewind) formerInputs() []committed.Input {
 	for _, part := range slices.Concat(r.last.RewindPoints()...) {
 		for _, topic := range slices.Sorted(maps.Keys(part.Inputs)) {
 			in := committed.Input{Topic: topic, TopicID: part.TopicIDs[topic], LastEpoch: part.Epoch + 1}
-			read := slices.ContainsFunc(r.plan.Graph.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && r.plan.SourceTopic(n) == topic })
+			read := r.Recorded.Selects(topic)
 			known := slices.ContainsFunc(all, func(was committed.Input) bool {
 				return was.Topic == topic && was.TopicID == in.TopicID && was.LastEpoch >= part.Epoch
 			})

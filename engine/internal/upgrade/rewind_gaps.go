@@ -197,7 +197,7 @@ func (r *rewind) recordGaps() {
 	}
 	for _, f := range r.plan.Sources {
 		n, gaps := f.Head, []gap(nil)
-		if r.plan.SourceTopic(n) != "" || r.positionsOf(n) == nil { // only a source that restarts forgets what it has read
+		if r.plan.SourceTopics(n) != "" || r.positionsOf(n) == nil { // only a source that restarts forgets what it has read
 			continue
 		}
 		if retired, has := r.retired[n]; has {

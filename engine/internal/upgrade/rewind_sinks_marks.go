@@ -149,7 +149,7 @@ func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 
 // keepsPosition reports whether a node is a stream source that reads no topic, and that the rewind does not move.
 func (r *rewind) keepsPosition(n *dsl.Node) bool {
-	return n.Kind == dsl.Source && !r.plan.IsTableSource(n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
+	return n.Kind == dsl.Source && !r.plan.IsTableSource(n) && r.plan.SourceTopics(n) == "" && r.positionsOf(n) == nil
 }
 
 // firstRepeated estimates the earliest event time of the rows that the nodes emit again. It returns MinTime if that

@@ -66,7 +66,7 @@ func (r *rewind) marksExactly(part *committed.RewindPoint) bool {
 // although it was committed later, as with input that is older than the pipeline.
 func (r *rewind) dependsOnlyOnOffsets() bool {
 	return !slices.ContainsFunc(r.plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.Timing != nil }) &&
-		!slices.ContainsFunc(r.plan.Sources, func(f *plan.Fragment) bool { return r.plan.SourceTopic(f.Head) == "" })
+		!slices.ContainsFunc(r.plan.Sources, func(f *plan.Fragment) bool { return r.plan.SourceTopics(f.Head) == "" })
 }
 
 // hasAllPoints reports whether the pipeline has recorded points since its beginning, and all are too late. The beginning is

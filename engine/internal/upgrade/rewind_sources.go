@@ -54,7 +54,7 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 		n := f.Head
 		s := &sourcePlan{node: n, splits: splits[n], effect: RewindEffect{Kind: n.Kind.String(), Name: n.Name}}
 		rewindSource := r.positionOther
-		if r.plan.SourceTopic(n) != "" {
+		if r.plan.SourceTopics(n) != "" {
 			rewindSource = r.positionTopic
 		}
 		if err := rewindSource(ctx, s); err != nil {

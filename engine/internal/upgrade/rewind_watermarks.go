@@ -22,7 +22,7 @@ import (
 func (r *rewind) followedLimit(n *dsl.Node) int64 {
 	t := n.EventTime
 	follows := r.plan.JoinsByTime(n) || !r.plan.Tables[n] && t != nil && t.Idle > 0
-	if !follows || t != nil && t.Arrival || n.Source.Bounded || r.atPoint() && r.plan.SourceTopic(n) != "" { // a point has the watermarks of partitions
+	if !follows || t != nil && t.Arrival || n.Source.Bounded || r.atPoint() && r.plan.SourceTopics(n) != "" { // a point has the watermarks of partitions
 		return columnar.MaxTime
 	}
 	met := map[*dsl.Node]bool{n: true}

@@ -90,7 +90,7 @@ func policyOf(flags string) *StatePolicy {
 
 func (l *life) replay(p *planner, source *dsl.Node) *replay {
 	r := &replay{Reread: Reread{Source: source.Name}, watermark: noon(daysRead - 1)}
-	for tp, end := range p.Recorded.Epoch.OffsetsIn(p.plan.SourceTopic(source)) {
+	for tp, end := range p.Recorded.Epoch.OffsetsIn(p.plan.SourceTopics(source)) {
 		r.partitions = append(r.partitions, partitionReplay{split: connectors.Split{ID: tp.String()}, tp: tp, logStart: l.trimmed[tp.Topic], end: end})
 	}
 	r.gaps = topicGaps(source, r.partitions, p.plan.IsTableSource(source), p.last)
@@ -109,7 +109,7 @@ func (l *life) run(file string) {
 	}
 	epoch := p.last.Next(l, 1)
 	for _, f := range p.plan.Sources {
-		split := connectors.Split{ID: p.plan.SourceTopic(f.Head) + "/0"}
+		split := connectors.Split{ID: string(p.plan.SourceTopics(f.Head)) + "/0"}
 		l.must(p.last.AddSplits(f.Head, []connectors.Split{split}))
 		l.must(epoch.AddSplit(f.Head, split.ID, committed.SplitState{Known: true, Position: committed.PositionOf(daysRead), Watermark: noon(daysRead - 1)}))
 		read := &eventtime.IndexUpdate{Highest: columnar.MinTime}

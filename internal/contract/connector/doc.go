@@ -12,7 +12,7 @@
 // On a source:
 //
 //   - To record where a split begins, or to plan a replay or a rewind: [Beginner] and [Restarter].
-//   - Before it lists the splits: [SkippingSource].
+//   - Before it lists the splits: [SkippingSource], [SelectingSource].
 //   - After it has listed the splits: [Forgetter].
 //   - When it gives the splits to tasks: [SharingSource]. While those tasks run: [LiveSource].
 //   - While the pipeline that writes a topic holds back the watermark: [WatermarkSource].

@@ -23,6 +23,6 @@ func (o *Outdated) Has(partition int32, first, last, producer int64) bool {
 
 // SkippingSource is a connectors.Source of a topic that can leave out records, as if they were aborted.
 type SkippingSource interface {
-	// Skip sets the records to leave out. It takes effect for the readers that are opened after the next call of Splits.
-	Skip([]Outdated)
+	// Skip sets the records to leave out, by topic. It takes effect for the readers that are opened after the next call of Splits.
+	Skip(map[string][]Outdated)
 }

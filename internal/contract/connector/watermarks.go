@@ -55,6 +55,6 @@ type WatermarkSource interface {
 	CheckWriter(ctx context.Context, pipeline string) error
 	// CommitID returns the commit ID of a pipeline's last epoch, or "" if there is none. It can return a *WriterDenied.
 	CommitID(ctx context.Context, pipeline string) (string, error)
-	// Ends returns the position after each partition's last record, committed or not. Positions sort as bytes.
+	// Ends returns the position after each partition's last record, committed or not, by Split.Partition. Positions sort as bytes.
 	Ends(ctx context.Context) (map[int32][]byte, error)
 }

@@ -121,6 +121,14 @@ func Partitions(topic string, count int) []client.TopicPartition {
 	return all
 }
 
+// PartitionsOf returns all partitions of some topics.
+func PartitionsOf(topics []*client.Topic) (all []client.TopicPartition) {
+	for _, t := range topics {
+		all = append(all, Partitions(t.Name, len(t.Partitions))...)
+	}
+	return all
+}
+
 // Bounds returns the first offsets of partitions, and then their ends.
 func Bounds(ctx context.Context, c *client.Client, end client.OffsetSpec, partitions ...client.TopicPartition) (starts, ends Offsets, err error) {
 	if starts, err = c.ListOffsets(ctx, client.Earliest, partitions...); err == nil {

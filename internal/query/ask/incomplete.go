@@ -67,7 +67,7 @@ func (p *Plan) findTrimmed(described *client.Topic) {
 		}
 		// A record from before the range shows that all deleted ones are older still.
 		if start > needed && (t.from[tp] <= start || start == t.ends[tp]) {
-			t.trimmed[tp.Partition] = start < t.ends[tp]
+			t.trimmed[t.number(tp)] = start < t.ends[tp]
 		}
 	}
 	// Retention goes by time, so an empty partition has lost no later records than the others.

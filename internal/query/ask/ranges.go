@@ -68,7 +68,8 @@ func (p *Plan) canSeek() bool {
 func (p *Plan) topicRange() topic.Range {
 	r := topic.Range{From: map[int32]int64{}, Until: map[int32]int64{}}
 	for tp, end := range p.topic.ends {
-		r.From[tp.Partition], r.Until[tp.Partition] = min(p.topic.from[tp], end), end
+		number := p.topic.number(tp)
+		r.From[number], r.Until[number] = min(p.topic.from[tp], end), end
 	}
 	// A table's row can be replaced or deleted at any later time.
 	if s := p.settings; !s.To.IsZero() && p.promisesSkew() && p.declared.Key == nil && !p.env.Follow {

@@ -18,9 +18,9 @@ import (
 )
 
 // guessTopic finds out whether a topic is a table, and what its columns are.
-func (p *Plan) guessTopic(ctx context.Context) error {
+func (p *Plan) guessTopic(ctx context.Context, topics []*client.Topic) error {
 	t := p.topic
-	compacted, err := infer.Compacted(ctx, t.client, t.name)
+	compacted, err := p.isCompacted(ctx, topics)
 	policyHidden := errors.Is(err, client.ErrNotAuthorized)
 	if err != nil && !policyHidden {
 		return err
@@ -106,7 +106,7 @@ func (p *Plan) surveyTopic(ctx context.Context, records int64) (_ *infer.Survey,
 		t.from = t.starts
 	}
 	if p.env.Follow {
-		if _, t.ends, err = infer.Bounds(ctx, t.client, t.name); err != nil {
+		if _, t.ends, err = t.presentBounds(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +139,7 @@ func (p *Plan) awaitRecords(ctx context.Context) (err error) {
 	}
 	for known := t.ends; err == nil && maps.Equal(known, t.ends); {
 		if err = wait.For(ctx, 250*time.Millisecond); err == nil {
-			t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name)
+			t.starts, t.ends, err = t.presentBounds(ctx)
 		}
 	}
 	t.from = t.starts
@@ -177,7 +177,9 @@ func (t *topicInput) sample(ctx context.Context, from logrange.Offsets, size int
 		tail, wholeTail, err := infer.ReadRecords(ctx, t.client, tailStarts, t.ends)
 		records, met := append(head, tail...), maps.Equal(headEnds, tailStarts)
 		// Partitions arrive in any order, and that of the columns should not depend on it.
-		slices.SortStableFunc(records, func(a, b infer.Record) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortStableFunc(records, func(a, b infer.Record) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		})
 		if err != nil || met || hasValue(records) {
 			return records, met && wholeHead && wholeTail, err
 		}

@@ -68,6 +68,7 @@ func Topic(ctx context.Context, q Query, env Env) (*Plan, error) {
 func (p *Plan) findTopic(ctx context.Context) error {
 	p.topic = &topicInput{name: p.q.Source, client: client.New(p.env.Cluster, client.Options{Logger: p.env.Logger})}
 	switch pipeline, name, isSink := strings.Cut(p.q.Source, ":"); {
+	case p.topic.selection().IsSeveral() && p.topic.selection().Check() == nil:
 	case !topicname.Valid(pipeline) || isSink && !topicname.Valid(name):
 		return question.Invalid("source", "%q is neither a topic nor PIPELINE:NAME", p.q.Source)
 	case isSink:
@@ -126,11 +127,12 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	if t.holds && !held.CanRead(ctx, t.client.Cluster(), t.name) {
 		t.readFromLog() // which reports the missing right
 	}
-	described, err := t.client.DescribeTopic(ctx, t.name)
+	topics, err := t.describe(ctx)
 	if err != nil {
 		return err
 	}
-	if err := p.findBounds(ctx, logrange.Partitions(t.name, len(described.Partitions))); err != nil {
+	described := topics[0] // only a sink needs it, and has no other
+	if err := p.findBounds(ctx, logrange.PartitionsOf(topics)); err != nil {
 		return err
 	}
 	t.from = t.starts
@@ -144,7 +146,7 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 		}
 		return p.openSink(ctx, described)
 	}
-	if err := p.guessTopic(ctx); err != nil {
+	if err := p.guessTopic(ctx, topics); err != nil {
 		return err
 	}
 	if err := p.settleRange(ctx, described); err != nil {
@@ -302,12 +304,14 @@ func (p *Plan) watchPartitions(ctx context.Context) (_ context.Context, stop fun
 func (t *topicInput) checkLeaders(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, partitionCheck)
 	defer cancel()
-	described, err := t.client.DescribeTopic(ctx, t.name)
+	topics, err := t.describe(ctx)
 	if err != nil {
 		return fmt.Errorf("the topic %s is unavailable: %w", t.name, err)
 	}
-	if i := slices.IndexFunc(described.Partitions, func(p client.Partition) bool { return p.Leader < 0 }); i >= 0 {
-		return fmt.Errorf("the partition %s/%d has no leader", t.name, i)
+	for _, described := range topics {
+		if i := slices.IndexFunc(described.Partitions, func(p client.Partition) bool { return p.Leader < 0 }); i >= 0 {
+			return fmt.Errorf("the partition %s/%d has no leader", described.Name, i)
+		}
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ const headLines = 200
 
 // Record is a record of a topic.
 type Record struct {
+	Topic                  string
 	Key, Value             []byte // nil for null
 	KeySchema, ValueSchema []byte // see codec.Message
 	Partition              int32

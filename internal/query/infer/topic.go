@@ -95,7 +95,7 @@ func ReadRecords(ctx context.Context, cl *client.Client, from, to logrange.Offse
 			return errSampleFull
 		}
 		size += len(r.Key) + len(r.Value)
-		kept := Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Partition: tp.Partition, Offset: r.Offset, TimeMs: r.Timestamp}
+		kept := Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Topic: tp.Topic, Partition: tp.Partition, Offset: r.Offset, TimeMs: r.Timestamp}
 		keySchema, valueSchema := framed.Headers(&r.Record)
 		kept.KeySchema, kept.ValueSchema = bytes.Clone(keySchema), bytes.Clone(valueSchema)
 		for all := r.Headers(); all.Next(); {

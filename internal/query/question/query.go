@@ -209,6 +209,7 @@ const RecordPrefix = "record_"
 var RecordColumns = []columnar.Column{
 	{Name: "record_key", Type: columnar.Type{Kind: columnar.String, Nullable: true}},
 	{Name: "record_time", Type: columnar.Type{Kind: columnar.Timestamp}},
+	{Name: "record_topic", Type: columnar.Type{Kind: columnar.String}},
 	{Name: "record_partition", Type: columnar.Type{Kind: columnar.Int64}},
 	{Name: "record_offset", Type: columnar.Type{Kind: columnar.Int64}},
 }

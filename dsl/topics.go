@@ -1,0 +1,95 @@
+package dsl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/topicname"
+)
+
+// This file checks which topics the sources select.
+
+// checkSingleSource rejects a second source for a topic: the pipeline's group has one offset per partition.
+func (r *reader) checkSingleSource(d *draft) {
+	topics := connector.LogTopics(d.Source)
+	if topics == "" {
+		return
+	}
+	i := slices.IndexFunc(r.readers, func(other *draft) bool { return topics.Overlaps(connector.LogTopics(other.Source)) })
+	if i < 0 {
+		r.readers = append(r.readers, d)
+		return
+	}
+	first := r.readers[i]
+	if others := connector.LogTopics(first.Source); topics.IsSeveral() || others.IsSeveral() {
+		r.errorf(d.verbPos, "topic-twice", "%s (%s) and %s (%s) can read the same topic", d.Name, topics, first.Name, others).Hint =
+			`leave the topics of one source out of the other, as in topic: ["usage-*", "!usage-eu-*"]`
+		return
+	}
+	r.errorf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s already reads", d.Name, topics, first.Name).Hint =
+		"declare it once; several components can read `from: " + first.Name + "`"
+}
+
+// checkStampedTopics rejects a column with the time of arrival in a source of several topics. The record of those times
+// must outlast the retention of the source's topics, which is unknown for topics that are yet to come.
+func (r *reader) checkStampedTopics(d *draft) {
+	if t := d.EventTime; t.Arrival && t.Column != "" && connector.LogTopics(d.Source).IsSeveral() {
+		r.errorf(d.verbPos, "several-topics", "%s reads several topics, so it cannot keep times of arrival in the column %s", d.Name, t.Column).Hint =
+			"take the records' timestamps instead: write record: {" + t.Column + ": time} and event_time: {field: " + t.Column + "}"
+	}
+}
+
+// WrittenTopics returns the topic that a sink writes, the pattern of the topics that its rows choose, or "".
+func (n *Node) WrittenTopics() string {
+	switch {
+	case n.Kind != Sink || n.Sink == nil:
+		return ""
+	case n.Sink.TopicPrefix != "":
+		return topicname.Family(n.Sink.TopicPrefix)
+	}
+	return n.Sink.Topic
+}
+
+// declaredTopics is WrittenTopics for all sinks, before they are planned. ParseUpTo never plans them.
+func (r *reader) declaredTopics() (written []string) {
+	for _, d := range r.drafts {
+		if d.Kind != Sink || d.Verb != "topic" {
+			continue
+		}
+		name, _, isTemplate := strings.Cut(d.Config.Values["name"].Text, "{")
+		switch {
+		case !topicname.Valid(name):
+		case isTemplate || d.Config.Values["suffix"].Set:
+			written = append(written, topicname.Family(name))
+		default:
+			written = append(written, name)
+		}
+	}
+	return written
+}
+
+// excludeOwnTopics keeps the sources' patterns from selecting what the pipeline writes.
+func (r *reader) excludeOwnTopics(written []string) {
+	for _, d := range r.drafts {
+		if topics := d.WrittenTopics(); topics != "" {
+			written = append(written, topics)
+		}
+	}
+	for _, d := range r.readers {
+		all := connector.LogTopics(d.Source)
+		others := all
+		for _, topics := range written {
+			others = others.Without(topics)
+		}
+		if others != all {
+			d.Source.Origin, d.Source.Topic = selectedTopics(others), "" //lint:ignore SA1019 It would override Origin.
+		}
+	}
+}
+
+// selectedTopics is the connectors.LogOrigin of a selection.
+type selectedTopics topicname.Selection
+
+// Topic implements connectors.LogOrigin.
+func (o selectedTopics) Topic() string { return string(o) }
