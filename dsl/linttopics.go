@@ -51,15 +51,17 @@ type topicWriters struct {
 	// distinct has one sink for each way of writing, so that many files from one template cost no more than one.
 	distinct []topicWriter
 	ways     map[string]bool
+	allWays  string // the keys of ways, joined
 }
 
 // writerIndex finds the sinks of a topic.
 type writerIndex struct {
 	byTopic, byPrefix map[string]*topicWriters
+	topics, prefixes  []string // their keys, sorted
 }
 
 func indexWriters(graphs []*Graph) writerIndex {
-	index := writerIndex{map[string]*topicWriters{}, map[string]*topicWriters{}}
+	index := writerIndex{byTopic: map[string]*topicWriters{}, byPrefix: map[string]*topicWriters{}}
 	for _, g := range graphs {
 		for _, n := range g.Nodes {
 			switch {
@@ -71,6 +73,7 @@ func indexWriters(graphs []*Graph) writerIndex {
 			}
 		}
 	}
+	index.topics, index.prefixes = slices.Sorted(maps.Keys(index.byTopic)), slices.Sorted(maps.Keys(index.byPrefix))
 	return index
 }
 
@@ -82,6 +85,7 @@ func addWriter(to map[string]*topicWriters, name string, w topicWriter) {
 	all.graphs[w.g] = true
 	if way := fmt.Sprint(w.Format.Name, plainConfig(w.Format.Config), w.Schema, w.Table != nil, texts(w.Key)); !all.ways[way] {
 		all.ways[way] = true
+		all.allWays += way + "\n"
 		all.distinct = append(all.distinct, w)
 	}
 }
@@ -89,33 +93,48 @@ func addWriter(to map[string]*topicWriters, name string, w topicWriter) {
 // writersOf returns the writers of each topic that a source reads. It leaves out a topic that the source's own pipeline
 // writes, since the first rows of such a loop come from elsewhere.
 func (x writerIndex) writersOf(g *Graph, source *Node) (all [][]topicWriter) {
-	for _, w := range x.findAll(connector.LogTopics(source.Source)) {
-		if w != nil && !w.graphs[g] {
+	seen := map[string]bool{} // the topics of many tenants draw one warning
+	for _, w := range x.selected(connector.LogTopics(source.Source)) {
+		if w != nil && !w.graphs[g] && !seen[w.allWays] {
+			seen[w.allWays] = true
 			all = append(all, w.distinct)
 		}
 	}
 	return all
 }
 
-// findAll returns the sinks of each selected topic, and those of each family of topics that a pattern can match. An entry can be nil.
-func (x writerIndex) findAll(topics topicname.Selection) (all []*topicWriters) {
-	for _, topic := range topics.Names() {
+// selected returns the writers of the topics in a selection, with nil for a topic that has none.
+func (x writerIndex) selected(s topicname.Selection) (all []*topicWriters) {
+	for _, topic := range s.Names() {
 		all = append(all, x.find(topic))
 	}
-	if !topics.HasPatterns() {
+	if !s.HasPatterns() {
 		return all
 	}
-	for _, topic := range slices.Sorted(maps.Keys(x.byTopic)) {
-		if topics.Matches(topic) {
-			all = append(all, x.byTopic[topic])
+	for item := range strings.SplitSeq(string(s), ",") {
+		for _, topic := range x.candidates(item) {
+			if s.Matches(topic) {
+				all = append(all, x.byTopic[topic])
+			}
 		}
 	}
-	for _, prefix := range slices.Sorted(maps.Keys(x.byPrefix)) {
-		if w := x.byPrefix[prefix]; topics.Overlaps(topicname.Selection(topicname.Family(prefix))) && !slices.Contains(all, w) {
-			all = append(all, w)
+	for _, prefix := range x.prefixes {
+		if s.Overlaps(topicname.Selection(topicname.Family(prefix))) {
+			all = append(all, x.byPrefix[prefix])
 		}
 	}
 	return all
+}
+
+// candidates returns the topics that begin like a pattern, so that a pattern for each tenant does not try all tenants' topics.
+func (x writerIndex) candidates(pattern string) []string {
+	wildcard := strings.IndexAny(pattern, "*?")
+	if wildcard < 0 {
+		return nil
+	}
+	from, _ := slices.BinarySearch(x.topics, pattern[:wildcard])
+	to, _ := slices.BinarySearch(x.topics, pattern[:wildcard]+"\xff")
+	return x.topics[from:to]
 }
 
 // find returns the sinks that name a topic, or else those with the longest name that a suffix can make into it, or nil.

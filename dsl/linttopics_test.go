@@ -53,6 +53,8 @@ func TestReadersThatFitTheirWriters(t *testing.T) {
 		{id + ", table: id", id + " =>"},
 		{id + ", record: {k: key}, table: k", table},
 		{id + ", topic: {name: t, changes: true}", table},
+		{id + ", topic: 't-*'", id + " => topic: t-a", "schema: {other: int64} => topic: u-a"},
+		{id + ", topic: ['t-*', '!t-b']", id + " => topic: t-a", "schema: {other: int64} => topic: t-b"},
 		{id + ", topic: t-raw", "schema: {k: string} => topic: {name: t-, suffix: k}", id + " => topic: t-raw"},
 	} {
 		if got := lintReader(t, c[0], c[1:]...); got != "" {
@@ -67,6 +69,8 @@ func TestReadersThatDoNotFitTheirWriters(t *testing.T) {
 		"p0.yaml:3:3: source in declares the column tip, but sink out of pipeline p1 (p1.yaml:5:3) does not write it; did you mean tips? [topic-mismatch]": {
 			"schema: {tip: int64|null}", "schema: {tips: int64} =>", id + " =>"},
 		"the column tip, but sink out of pipeline p2": {"schema: {tip: int64}", "schema: {tip: int64} =>", id + " =>"},
+		"the column n, but sink out of pipeline p2":   {"schema: {n: int64|null}, topic: 't-*'", "schema: {n: int64} => topic: t-a", id + " => topic: t-b", id + " => topic: t-c"},
+		"the column m, but sink out of pipeline p2":   {"schema: {m: int64}, topic: [a, b]", "schema: {m: int64} => topic: a", id + " => topic: b"},
 		"the column a.c,":                              {"schema: {a: {c: int64}}", "schema: {a: {b: int64}} =>"},
 		"the column a[].y,":                            {"schema: {a: [{y: int64}]}", "schema: {a: [{x: int64}]} =>"},
 		"the column id,":                               {id + ", topic: t-eu", "schema: {k: string} => topic: {name: t-, suffix: k}"},
