@@ -422,7 +422,7 @@ func TestOnlyOpenRunsApp(t *testing.T) {
 func TestOpenReadsUsedFiles(t *testing.T) {
 	const text = "{$use: lib/tenant.yaml, $with: {TENANT: acme}}"
 	files := fstest.MapFS{"pipelines/lib/tenant.yaml": {Data: []byte(
-		"pipeline: ${TENANT}\nsources: {in: {app: {}, schema: {shop: string}}}\nsinks: {out: {from: in, discard: {}}}")}}
+		"pipeline: ${TENANT}\nsources: {in: {app: {}, schema: {shop: string}}}\nsinks: {out: {from: in, app: {}}}")}}
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, files); err != nil {
 		t.Fatal(err)
