@@ -60,7 +60,7 @@ func documents() []string {
 	tracked := strings.Fields(git("ls-files", "docs", "examples", "deploy"))
 	// No pattern matches deploy/compose/secrets, which must stay out even without git.
 	for _, pattern := range []string{
-		"docs/*/*", "examples/*/*", "examples/*/*pb/*", "deploy/helm/millrace/*.*", "deploy/helm/millrace/templates/*",
+		"docs/*/*", "examples/*/*", "examples/*/*pb/*", "examples/*/pipelines/*", "examples/*/pipelines/lib/*", "deploy/helm/millrace/*.*", "deploy/helm/millrace/templates/*",
 		"deploy/compose/*.*", "deploy/compose/pipelines/*", "deploy/compose/profiles/*",
 	} {
 		found, _ := fs.Glob(os.DirFS(repository), pattern) // the patterns are valid

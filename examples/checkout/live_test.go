@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/testkit/testprogram"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
@@ -28,10 +29,10 @@ func TestReadmePaidOrders(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, never)
 	want, _ := s.followReadme()
-	if got := s.consume("outcomes", len(want)); !slices.Equal(got, want) {
+	if got := s.Consume("outcomes", len(want)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := s.consume("checkout-errors", 1); len(got) != 1 || !strings.Contains(got[0], "an order of -5 cents") {
+	if got := s.Consume("checkout-errors", 1); len(got) != 1 || !strings.Contains(got[0], "an order of -5 cents") {
 		t.Errorf("the errors are %q", got)
 	}
 }
@@ -42,21 +43,14 @@ func TestReadmeTimers(t *testing.T) {
 	s := newSite(t, soon)
 	_, want := s.followReadme()
 	for _, line := range want {
-		testwait.Until(t, line, func() bool { return slices.Contains(s.consume("outcomes", 0), line) })
+		testwait.Until(t, line, func() bool { return slices.Contains(s.Consume("outcomes", 0), line) })
 	}
 }
 
 // followReadme runs the README's commands, and returns the outcomes that it shows.
 func (s *site) followReadme() (paid, ofTimers []string) {
-	parts := strings.Split(s.read("README.md"), "```\n")
-	for _, line := range strings.Split(parts[1], "\n"+program+" ")[1:] {
-		line = strings.Replace(strings.TrimSpace(line), " --brokers 127.0.0.1:9092", "", 1)
-		if line, background := strings.CutSuffix(line, " &"); background {
-			s.start(line)
-		} else {
-			s.run(line)
-		}
-	}
+	parts := strings.Split(s.Read("README.md"), "```\n")
+	s.Follow(parts[1])
 	return slices.Sorted(strings.Lines(parts[3])), slices.Sorted(strings.Lines(parts[5]))
 }
 
@@ -92,36 +86,36 @@ func exactThroughFaults(t *testing.T, within string, step traffic) {
 	testseed.Slow(t)
 	t.Parallel()
 	s := newSite(t, within)
-	s.start("server --data log --sync os")
-	s.run("cluster wait --nodes 1 --max-wait 3m")
-	s.run("topic create orders -p 4")
-	s.run("topic create payments -p 3")
+	s.Start("server --data log --sync os")
+	s.Run("cluster wait --nodes 1 --max-wait 3m")
+	s.Run("topic create orders -p 4")
+	s.Run("topic create payments -p 3")
 	steps, endInput := s.feed(step)
-	worker := func(data string) process { return s.start("run pipeline.yaml --data " + data) }
-	catchUp := func(sharing ...process) {
+	worker := func(data string) testprogram.Process { return s.Start("run pipeline.yaml --data " + data) }
+	catchUp := func(sharing ...testprogram.Process) {
 		t.Helper()
 		for _, p := range sharing {
-			testwait.Until(t, "a worker to get a shard", func() bool { return strings.Contains(s.read(p.logFile), " of 2") })
+			testwait.Until(t, "a worker to get a shard", func() bool { return strings.Contains(s.Read(p.LogFile), " of 2") })
 		}
-		s.consume("outcomes", int(steps.Load())+20)
+		s.Consume("outcomes", int(steps.Load())+20)
 	}
 	a, b := worker("a"), worker("b")
 	catchUp(a, b)
 
-	s.kill(a)
+	s.Kill(a)
 	catchUp()
 	a = worker("a")
 	catchUp(a)
 
-	s.kill(a)
-	s.kill(b)
+	s.Kill(a)
+	s.Kill(b)
 	a, b = worker("a"), worker("b")
 	catchUp(a, b)
 
-	s.stop(a)
+	s.Stop(a)
 	a = worker("new-a")
 	catchUp(a)
-	s.stop(b)
+	s.Stop(b)
 	b = worker("new-b")
 	catchUp(b)
 
@@ -131,10 +125,10 @@ func exactThroughFaults(t *testing.T, within string, step traffic) {
 		_, line := step(n)
 		surplus[line]--
 	}
-	s.consume("outcomes", len(surplus))
-	s.stop(a)
-	s.stop(b)
-	for _, line := range s.consume("outcomes", 0) {
+	s.Consume("outcomes", len(surplus))
+	s.Stop(a)
+	s.Stop(b)
+	for _, line := range s.Consume("outcomes", 0) {
 		surplus[line]++
 	}
 	for line, n := range surplus {
@@ -142,15 +136,15 @@ func exactThroughFaults(t *testing.T, within string, step traffic) {
 			t.Errorf("%+d of %s", n, line)
 		}
 	}
-	if got := s.consume("checkout-errors", 0); len(got) > 0 {
+	if got := s.Consume("checkout-errors", 0); len(got) > 0 {
 		t.Errorf("the errors are %q", got)
 	}
 }
 
 // feed writes up to 100 steps a second, and counts them, until end is called.
 func (s *site) feed(step traffic) (steps *atomic.Int64, end func()) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.ProducerLinger(0))
-	s.must(err)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(s.Address), kgo.ProducerLinger(0))
+	s.Must(err)
 	steps = new(atomic.Int64)
 	ctx, cancel := context.WithCancel(s.Context())
 	var feeding sync.WaitGroup

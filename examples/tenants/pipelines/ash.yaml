@@ -1,0 +1,2 @@
+$use: lib/bill.yaml
+$with: {TENANT: ash, CENTS: 3}

@@ -1,0 +1,2 @@
+$use: lib/bill.yaml
+$with: {TENANT: elm, CENTS: 5}

@@ -1,0 +1,2 @@
+$use: lib/bill.yaml
+$with: {TENANT: oak, CENTS: 2}
