@@ -45,7 +45,7 @@ func patternCost(ctx context.Context, b *fixture) error {
 		stop := func() error { return c.stop() }
 		backlogs = append(backlogs, side{name: input.name + ", backlog", events: rows, run: catchUp, check: stop})
 		idles = append(idles, side{
-			name: input.name + ", idle ms", events: int(period.Milliseconds()), check: stop,
+			name: input.name + ", idle ms", events: int(period.Milliseconds()), check: stop, profile: input.topic != "tenants",
 			prepare: func() error { return errors.Join(catchUp(), wait.For(ctx, period/3)) },
 			run:     func() error { return wait.For(ctx, period) },
 		})

@@ -68,6 +68,9 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 	}
 	r.legacy, r.partial = legacy, catalog.part != nil
 	t := parseTree(r.file, text)
+	if r.partial {
+		catalog.part.hadSinks = r.hadSinks
+	}
 	if t != nil {
 		r.document(t)
 	}
@@ -155,14 +158,13 @@ func (r *reader) document(t *tree) {
 	}
 	r.order()
 	r.settleDeclarations() // before keepPart, so that a part means what it does in the whole
-	written := r.declaredTopics()
 	r.keepPart(r.catalog.part)
 	for _, d := range r.drafts {
 		if !d.broken {
 			r.plan(d)
 		}
 	}
-	r.excludeOwnTopics(written)
+	r.excludeOwnTopics()
 	r.checkSingleWrites()
 	r.insertParts()
 	r.continuePart(r.catalog.part)

@@ -1,8 +1,8 @@
 package dsl
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -51,26 +51,9 @@ func (n *Node) WrittenTopics() string {
 	return n.Sink.Topic
 }
 
-// declaredTopics is WrittenTopics for all sinks, before they are planned. ParseUpTo never plans them.
-func (r *reader) declaredTopics() (written []string) {
-	for _, d := range r.drafts {
-		if d.Kind != Sink || d.Verb != "topic" {
-			continue
-		}
-		name, _, isTemplate := strings.Cut(d.Config.Values["name"].Text, "{")
-		switch {
-		case !topicname.Valid(name):
-		case isTemplate || d.Config.Values["suffix"].Set:
-			written = append(written, topicname.Family(name))
-		default:
-			written = append(written, name)
-		}
-	}
-	return written
-}
-
 // excludeOwnTopics keeps the sources' patterns from selecting what the pipeline writes.
-func (r *reader) excludeOwnTopics(written []string) {
+func (r *reader) excludeOwnTopics() {
+	var written []string
 	for _, d := range r.drafts {
 		if topics := d.WrittenTopics(); topics != "" {
 			written = append(written, topics)
@@ -83,9 +66,31 @@ func (r *reader) excludeOwnTopics(written []string) {
 			others = others.Without(topics)
 		}
 		if others != all {
-			d.Source.Origin, d.Source.Topic = selectedTopics(others), "" //lint:ignore SA1019 It would override Origin.
+			d.selectTopics(others)
 		}
 	}
+}
+
+// excludeIgnoredTopics is excludeOwnTopics for the result of ParseUpTo, which lacks the file's sinks.
+func excludeIgnoredTopics(part *Graph, parseWhole func() (*Graph, error)) error {
+	for _, n := range part.Nodes {
+		if n.Kind != Source || !connector.LogTopics(n.Source).HasPatterns() {
+			continue
+		}
+		whole, err := parseWhole()
+		if err != nil {
+			return fmt.Errorf("the pattern of source %s leaves out the topics of the sinks, so the whole file must be valid: %w", n.Name, err)
+		}
+		if i := slices.IndexFunc(whole.Nodes, func(other *Node) bool { return other.Kind == Source && other.Name == n.Name }); i >= 0 {
+			n.selectTopics(connector.LogTopics(whole.Nodes[i].Source))
+		}
+	}
+	return nil
+}
+
+func (n *Node) selectTopics(topics topicname.Selection) {
+	//lint:ignore SA1019 Topic would override Origin.
+	n.Source.Origin, n.Source.Topic = selectedTopics(topics), ""
 }
 
 // selectedTopics is the connectors.LogOrigin of a selection.

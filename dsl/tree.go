@@ -232,6 +232,7 @@ func (b *builder) topLevel(pairs []pair, in *scope) []pair {
 	kept := slices.DeleteFunc(pairs, func(p pair) bool { return strings.HasPrefix(p.name(), extensionPrefix) })
 	b.f.expanded = b.f.expanded || len(kept) < len(pairs)
 	if b.f.partial {
+		b.f.hadSinks = slices.ContainsFunc(kept, func(p pair) bool { return p.name() == "sinks" })
 		return replaceSinks(kept, in)
 	}
 	return kept

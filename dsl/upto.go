@@ -34,14 +34,20 @@ type UpTo struct {
 }
 
 // ParseUpTo is Parse for the components that lead to u.From. It ignores the file's sinks, charts and tests, and the
-// variables in them. The graph ends in RowsSink, and failed rows go to ErrorsSink unless their policy is to drop them.
+// variables in them, unless a source has a pattern of topics. The graph ends in RowsSink, and failed rows go to ErrorsSink unless their policy is to drop them.
 // Late rows are only counted, since they stay in the input. Errors of u's functions are returned as they are.
 func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error) {
 	catalog = catalog.orDefault() // so that each attempt has the same used files
+	whole := catalog
 	catalog.part = &pipelinePart{UpTo: u}
 	g, err := parseWithFallback(name, text, catalog, Legacy{})
 	if err = cmp.Or(catalog.part.err, err); err != nil {
 		return nil, err
+	}
+	if catalog.part.hadSinks {
+		if err := excludeIgnoredTopics(g, func() (*Graph, error) { return Parse(name, text, whole) }); err != nil {
+			return nil, err
+		}
 	}
 	for _, n := range g.Nodes {
 		if n.Kind != Sink && n.OnError.Action != Drop {
@@ -55,8 +61,9 @@ func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error
 // pipelinePart is the state of one ParseUpTo.
 type pipelinePart struct {
 	UpTo
-	edge Edge
-	err  error
+	edge     Edge
+	hadSinks bool
+	err      error
 }
 
 // replaceSinks gives the keys of a pipeline ErrorsSink in place of its sinks, charts and tests.

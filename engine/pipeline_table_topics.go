@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/overview"
@@ -17,6 +19,9 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
+
+// describedLasts is how long the topics of a pattern share one look at the other pipelines. Their first records arrive together.
+const describedLasts = time.Second
 
 // streamCheck refuses a source that reads a table's topic as a stream, since every version of a row would count. It
 // looks at three things, in this order:
@@ -33,6 +38,9 @@ type streamCheck struct {
 
 	lock   wait.Lock
 	passed map[string]bool // the topics that have records, and hold streams
+
+	others      map[string][]outputs.Sink // by pipeline
+	describedAt time.Time
 }
 
 func newStreamCheck(p *plan.Plan, c *client.Client) *streamCheck {
@@ -95,21 +103,36 @@ func (c *streamCheck) check(ctx context.Context, source *dsl.Node, topic string,
 	return nil
 }
 
-// describedContents returns what other pipelines write to a topic, and the writer's name if that is a table. It cannot
-// see the pipelines that ACLs hide. A sink that forwards records can write either kind.
-func (c *streamCheck) describedContents(ctx context.Context, topic string) (writer string, contents sinkwatermark.Contents, err error) {
+// describeOthers reads the sinks of the other pipelines. It cannot see the pipelines that ACLs hide.
+func (c *streamCheck) describeOthers(ctx context.Context, topic string) error {
 	pipelines, err := ListPipelines(ctx, c.client.Cluster())
 	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
-		return "", "", fmt.Errorf("list the pipelines: %w", err)
+		return fmt.Errorf("list the pipelines: %w", err)
 	}
+	others := map[string][]outputs.Sink{}
 	for _, name := range slices.DeleteFunc(pipelines, func(name string) bool { return name == c.plan.Graph.Name }) {
 		described, err := outputs.Read(ctx, c.client.Cluster(), name)
 		if errors.Is(err, outputs.ErrNone) || errors.Is(err, outputs.ErrInvalid) || errors.Is(err, client.ErrNotAuthorized) {
 			continue
 		} else if err != nil {
-			return "", "", fmt.Errorf("find the writers of topic %s: %w", topic, err)
+			return fmt.Errorf("find the writers of topic %s: %w", topic, err)
 		}
-		for _, sink := range described.Sinks {
+		others[name] = described.Sinks
+	}
+	c.others, c.describedAt = others, time.Now()
+	return nil
+}
+
+// describedContents returns what other pipelines write to a topic, and the writer's name if that is a table. A sink that
+// forwards records can write either kind.
+func (c *streamCheck) describedContents(ctx context.Context, topic string) (writer string, contents sinkwatermark.Contents, err error) {
+	if !c.plan.Matches(topic) || time.Since(c.describedAt) >= describedLasts {
+		if err := c.describeOthers(ctx, topic); err != nil {
+			return "", "", err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.others)) {
+		for _, sink := range c.others[name] {
 			switch {
 			case sink.Topic != topic || sink.Forwards():
 			case sink.Table:

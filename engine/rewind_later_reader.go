@@ -36,7 +36,7 @@ func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan
 	if r.Distributed() { // the take-over before the layout has done it
 		return false, nil
 	}
-	s := outdatedSearch{client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal}, partitions: map[string]int{}}
+	s := r.newOutdatedSearch()
 	for _, topic := range r.Last.NewTopics() {
 		end, err := outputs.MarkEnd(ctx, r.Client, topic)
 		if err != nil {
@@ -104,12 +104,12 @@ func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string
 // outdated records, and must not count their replacements too.
 func (r *runner) newRewindCheck() dataflow.RewindCheck {
 	skips, beganBefore := r.Last.Skips(), r.Last.BeganBefore()
-	s := outdatedSearch{client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal}}
 	return func(ctx context.Context, topic string, tag sinkwatermark.HeaderValue) error {
 		if skips(topic, tag.Rewind) {
 			return nil
 		}
-		writers := []string{tag.Pipeline}
+		s, writers := r.newOutdatedSearch(), []string{tag.Pipeline}
+		s.partitions[topic] = 0 // only find needs the count
 		rewinds, err := s.ofTopic(ctx, topic, writers, writers)
 		i := slices.IndexFunc(rewinds, func(rewind committed.ChainRewind) bool { return rewind.Stamp == tag.Rewind })
 		if err != nil || i < 0 || !beganBefore(rewinds[i]) {
@@ -125,7 +125,7 @@ func (r *runner) newRewindCheck() dataflow.RewindCheck {
 // missedRewindError returns the error of a pipeline that a writer's rewind has missed. The error is transient, so that
 // the workers continue by themselves after another rewind. A second rewind finds the pipeline only if the pipeline's
 // last commit names the topic.
-func (s outdatedSearch) missedRewindError(ctx context.Context, writer string, rewind committed.ChainRewind) error {
+func (s *outdatedSearch) missedRewindError(ctx context.Context, writer string, rewind committed.ChainRewind) error {
 	reads, err := overview.Reads(ctx, s.client, s.needs.Pipeline)
 	if err != nil {
 		return err
@@ -148,9 +148,20 @@ type outdatedSearch struct {
 	client     *client.Client
 	needs      access.Needs
 	partitions map[string]int // by topic
+
+	// A pattern can match hundreds of topics, so each of these is asked for only once.
+	listed  []*client.Topic
+	rewinds map[string][]committed.ChainRewind // by writer
 }
 
-func (s outdatedSearch) find(ctx context.Context, pipelines []string) (all []committed.ChainRewind, err error) {
+func (r *runner) newOutdatedSearch() *outdatedSearch {
+	return &outdatedSearch{
+		client: r.Client, needs: access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal},
+		partitions: map[string]int{}, rewinds: map[string][]committed.ChainRewind{},
+	}
+}
+
+func (s *outdatedSearch) find(ctx context.Context, pipelines []string) (all []committed.ChainRewind, err error) {
 	for _, topic := range slices.Sorted(maps.Keys(s.partitions)) {
 		rewound, err := overview.RewoundWriters(ctx, s.client, topic, s.partitions[topic])
 		if err != nil {
@@ -167,13 +178,14 @@ func (s outdatedSearch) find(ctx context.Context, pipelines []string) (all []com
 
 // ofTopic returns the rewinds of a topic that the given pipelines, or deleted writers, have recorded. rewound lists the
 // writers whose watermark headers show that they were rewound.
-func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, rewound []string) (all []committed.ChainRewind, err error) {
-	listed, err := s.client.ListTopics(ctx)
-	if err != nil {
-		return nil, err
+func (s *outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, rewound []string) (all []committed.ChainRewind, err error) {
+	if s.listed == nil {
+		if s.listed, err = s.client.ListTopics(ctx); err != nil {
+			return nil, err
+		}
 	}
 	isListed := func(name string) bool {
-		return slices.ContainsFunc(listed, func(t *client.Topic) bool { return t.Name == name })
+		return slices.ContainsFunc(s.listed, func(t *client.Topic) bool { return t.Name == name })
 	}
 	kept := topic + topicname.OutdatedSuffix
 	needsKept := isListed(kept)
@@ -208,10 +220,19 @@ func (s outdatedSearch) ofTopic(ctx context.Context, topic string, pipelines, re
 
 // ofWriter returns the rewinds of a topic that a pipeline has recorded. denied is set if the pipeline has such rewinds,
 // but the ACLs keep the reader from reading them.
-func (s outdatedSearch) ofWriter(ctx context.Context, pipeline, topic string, rewound bool) (rewinds []committed.ChainRewind, denied bool, err error) {
-	rewinds, err = overview.RewoundOutputs(ctx, s.client, pipeline, func(written string) bool { return written == topic })
+func (s *outdatedSearch) ofWriter(ctx context.Context, pipeline, topic string, rewound bool) (rewinds []committed.ChainRewind, denied bool, err error) {
+	rewinds, known := s.rewinds[pipeline]
+	if !known {
+		rewinds, err = overview.RewoundOutputs(ctx, s.client, pipeline, func(written string) bool {
+			_, sought := s.partitions[written]
+			return sought
+		})
+	}
+	if err == nil {
+		s.rewinds[pipeline] = rewinds
+	}
 	if !errors.Is(err, client.ErrNotAuthorized) {
-		return rewinds, false, err
+		return slices.DeleteFunc(slices.Clone(rewinds), func(r committed.ChainRewind) bool { return r.Topic != topic }), false, err
 	}
 	if rewound {
 		return nil, true, nil

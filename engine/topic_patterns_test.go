@@ -382,6 +382,20 @@ func TestAPatternWithTheACLsOfTheGuide(t *testing.T) {
 	s.start(file, Options{})
 	s.use("b", 2)
 	s.awaitUsage("usage-totals", "a=2 b=4")
+
+	// Without its ACLs, a topic looks deleted.
+	revoke, filter := kmsg.NewPtrDeleteACLsRequest(), kmsg.NewDeleteACLsRequestFilter()
+	filter.ResourceType, filter.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypePrefixed
+	filter.Operation, filter.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	revoke.Filters = append(revoke.Filters, filter)
+	grant(t, admin, []string{allow + "read --topic usage-a"})
+	_, err = revoke.RequestWith(t.Context(), admin)
+	s.must(err)
+	s.use("a", 1)
+	testwait.Until(t, "an epoch without usage-b", func() bool { return s.usage("usage-totals") == "a=4 b=4" && s.lastRecord().Reads["usage-b"] == "" })
+	s.use("b", 1)
+	grant(t, admin, []string{allow + "read --topic usage-b"})
+	s.awaitUsage("usage-totals", "a=4 b=6")
 }
 
 func TestWhatSeveralTopicsCannotDo(t *testing.T) {

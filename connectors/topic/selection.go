@@ -21,7 +21,7 @@ import (
 // This file finds the topics and partitions that a source reads.
 
 // topicsEvery is how often a source with a pattern looks for new topics.
-const topicsEvery = 3 * time.Second
+const topicsEvery = 5 * time.Second
 
 // planSelection checks the topics of a source.
 func planSelection(in connectors.SourceInput) (topicname.Selection, *spec.Error) {
@@ -83,14 +83,15 @@ func (s *source) list(topics []*client.Topic) error {
 					`add "!%s" to its topics, and read that topic with a second source`, other, tp, tp.Topic)
 			}
 			numbered[number], partitions = tp, append(partitions, tp)
-			splits = append(splits, connectors.Split{ID: tp.String(), Partition: number, Incarnation: t.ID, TopicID: t.ID}) //lint:ignore SA1019 Connectors that wrap this one may still read it.
+			//lint:ignore SA1019 Connectors that wrap this one may still read TopicID.
+			splits = append(splits, connectors.Split{ID: tp.String(), Partition: number, Incarnation: t.ID, TopicID: t.ID})
 		}
 	}
 	if len(topics) == 0 {
 		splits = []connectors.Split{{ID: waitingSplit}}
 		if logger := s.env.Logger; logger != nil {
 			patterns, _, _ := strings.Cut(string(s.topics), ",!")
-			logger.Warn("no topic matches the pattern yet, or the ACLs hide them all; waiting for one", "source", s.node, "pattern", patterns)
+			logger.Warn("no topic matches the pattern yet, or the ACLs hide them all; waiting for one", "pattern", patterns)
 		}
 	}
 	s.listed, s.splits = topics, splits

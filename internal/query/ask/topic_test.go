@@ -21,6 +21,15 @@ func TestQueryOfSeveralTopics(t *testing.T) {
 				f.Errorf("%s: got %v", source, got)
 			}
 		}
+		const file = "pipeline: q\nsources: {s: {topic: 'usage-*', schema: {k: string}}}\nsinks: {s: {from: s, topic: usage-a}}\n"
+		plan, err := ask.Component(ask.Query{Source: "q.yaml"}, []byte(file), "s", ask.Env{Cluster: f.cluster, TempDir: f.TempDir()})
+		f.must(err)
+		var rows strings.Builder
+		_, err = plan.Run(f.Context(), ask.NewWriter(&rows, "csv", false, nil))
+		if f.must(err); rows.String() != "k\na\n" {
+			f.Errorf("a source reads the topic of its pipeline's sink: %q", rows.String())
+		}
+
 		f.createTopic("usage-table", "compact")
 		for source, want := range map[string]string{"none-*": "no topic matches", "usage-a,none": "none does not exist", "usage-*": "usage-table is compacted"} {
 			if got := f.ask(ask.Query{Source: source}); !strings.Contains(fmt.Sprint(got.err), want) {
