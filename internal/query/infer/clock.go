@@ -40,6 +40,9 @@ type clock struct {
 // clockOf returns the column that would hold the time of day if date is a column of dates, or nil.
 // It can be read only if it is next to the dates or is named so, since a duration looks the same.
 func (s *Source) clockOf(date *Column) *clock {
+	if slices.ContainsFunc(date.Values, func(v string) bool { return !midnight.MatchString(v) }) {
+		return nil // before the search, which each column of a wide file would otherwise repeat
+	}
 	at := slices.Index(s.Columns, date)
 	var found *clock
 	for i, c := range s.Columns {
@@ -60,9 +63,6 @@ func (s *Source) clockOf(date *Column) *clock {
 		case found == nil && (likeClock.MatchString(c.Values[0]) || named && strings.ContainsAny(c.Values[0], "0123456789")):
 			found = k
 		}
-	}
-	if found == nil || count(date.Values, midnight.MatchString) < len(date.Values) {
-		return nil
 	}
 	return found
 }
