@@ -79,3 +79,10 @@ func TestCommandsReadUsedFiles(t *testing.T) {
 	millrace(t, "", "query", path, "--node", "total", "-o", "csv").want(t, 0, "a,2")
 	millrace(t, "", "lint", filepath.Join(dir, "bad"), "-o", "json").want(t, 2, "sums.yaml", "used at "+filepath.Join(dir, "bad", "p.yaml:4:21"))
 }
+
+// A folder skipped a tenant's file without a word, if its $use was misspelt.
+func TestAFolderNamesAMisspeltUse(t *testing.T) {
+	t.Parallel()
+	path := file(t, "ash.yaml", "use: lib/tenant.yaml\n$with: {TENANT: ash}\n")
+	millrace(t, "", "lint", filepath.Dir(path)).want(t, exitUsage, "$with needs $use")
+}

@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// pipelineText recognizes a pipeline by its name, by a $use for all of it or, if those are missing, by a sink with an input.
+// pipelineText recognizes a pipeline by its name, by a $use or $with for all of it or, if those are missing, by a sink with an input.
 // The keys alone would not do: Benthos has a mapping named pipeline, and Vector has sinks.
-var pipelineText = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*[^\s#{\[&]|^\$use[ \t]*:|^sinks:(?s:.*)\bfrom:|` +
+var pipelineText = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*[^\s#{\[&]|^\$(?:use|with)[ \t]*:|^sinks:(?s:.*)\bfrom:|` +
 	`\A(?:\s|#.*|---)*\{\s*(?:["']?pipeline["']?\s*:\s*[^\s{\[]|\$(?:use|with)\s*:)`) // in flow style
 
 // pipelineFiles expands folders recursively to the pipeline files in them.
