@@ -207,7 +207,7 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 // These texts tell the user what becomes of a column that is added when some input is gone.
 const (
 	withoutConsent = "groups that lack rows have null there, unless you add --accept-gap"
-	withConsent    = "a new column counts only the rows that are left; one that combines several functions is null in groups that lack rows"
+	withConsent    = "a new column counts only the rows that are left, and most functions are null in a group with none; one that combines several functions is null in groups that lack rows"
 )
 
 // describeConversion completes the plan of an operator that is converted, which is refused if it needs a flag.

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/copies"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // planSinkEffects decides what the workers must do for each sink after a rewind.
@@ -45,6 +46,9 @@ func streamEffect(sink *dsl.Node) string {
 	what := "results"
 	if slices.ContainsFunc(sink.Inputs[0], plan.CarriesRejected) {
 		what = "failed or late rows"
+	}
+	if sink.MaxAge > 0 {
+		what += " of the last " + spec.DurationText(sink.MaxAge) + " (max_age)"
 	}
 	switch {
 	case copies.SourceOf(sink) != nil:
