@@ -59,7 +59,7 @@ func runAll(t *testing.T, wanted []scenario) *report {
 // size runs two. What it measures then means nothing.
 func TestRun(t *testing.T) {
 	t.Parallel()
-	results, latencies := testseed.Size(3, 55), testseed.Size(4, 13)
+	results, latencies := testseed.Size(3, 57), testseed.Size(4, 13)
 	var wanted []scenario
 	for _, s := range slices.Concat(tidyScenarios, otherScenarios) {
 		if strings.HasPrefix(s.name, "cluster_") || s.name == "growth" || s.name == "state_level" {
