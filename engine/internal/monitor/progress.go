@@ -27,7 +27,7 @@ import (
 
 // Progress holds what one shard adds to Stats. Tasks update it per batch, and the coordinator per epoch.
 type Progress struct {
-	matched sync.Map // see MatchedTopics
+	matched topicSet // see MatchedTopics
 
 	*worker
 	Life   Lifecycle

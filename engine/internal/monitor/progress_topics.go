@@ -1,19 +1,34 @@
 package monitor
 
-import "slices"
+import (
+	"maps"
+	"slices"
+	"sync"
+)
+
+// topicSet is a set of names that is safe for concurrent use. It is no sync.Map; see ADR 30.
+type topicSet struct {
+	mu    sync.Mutex
+	names map[string]bool
+}
 
 // AddMatchedTopics remembers topics that a pattern has matched, before any of their rows is read.
 func (p *Progress) AddMatchedTopics(topics []string) {
+	set := &p.Shard(0).matched
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if set.names == nil {
+		set.names = map[string]bool{}
+	}
 	for _, topic := range topics {
-		p.Shard(0).matched.LoadOrStore(topic, nil)
+		set.names[topic] = true
 	}
 }
 
 // MatchedTopics returns, sorted, all topics that AddMatchedTopics has been given in any shard of this worker.
-func (p *Progress) MatchedTopics() (topics []string) {
-	for topic := range p.Shard(0).matched.Range {
-		topics = append(topics, topic.(string))
-	}
-	slices.Sort(topics)
-	return topics
+func (p *Progress) MatchedTopics() []string {
+	set := &p.Shard(0).matched
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	return slices.Sorted(maps.Keys(set.names))
 }
