@@ -148,7 +148,7 @@ func TestAggregatesEqualTheBuiltIn(t *testing.T) {
 		"totals":     {},
 		"table":      {},
 		"tumbling":   tumbling("2s"),
-		"fill":       {"window": config{"tumbling": "500ms"}, "fill": config{"with": "previous", "for": "1s"}},
+		"fill":       {"window": config{"tumbling": "500ms"}, "fill": config{"with": "previous", "sums": "previous", "for": "1s"}},
 		"on_change":  {"window": config{"tumbling": "2s"}, "emit": "on_change"},
 		"hopping":    {"window": config{"hopping": config{"size": "3s", "slide": "1s"}}},
 		"cumulative": {"window": config{"cumulative": config{"size": "3s", "step": "1s"}}},
