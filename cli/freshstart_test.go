@@ -2,9 +2,12 @@ package cli
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -110,6 +113,33 @@ func TestAFreshStartFindsBuriedRows(t *testing.T) {
 		on("", "topic", "delete", topic).want(t, 0)
 		bury()
 		run("p", sink).want(t, 0, "1 row in")
+	}
+}
+
+// A renamed or deleted pipeline posted all rows to its webhook again.
+func TestAFreshStartRefusesAWebhookWithItsResults(t *testing.T) {
+	t.Parallel()
+	var posts atomic.Int64
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posts.Add(1) }))
+	defer hook.Close()
+	addr, _ := server(t, t.TempDir())
+	in := file(t, "in.jsonl", `{"n":1}`+"\n")
+	run := func(pipeline, path string, flags ...string) outcome {
+		text := fmt.Sprintf("{pipeline: %s, sources: {in: {file: %q, schema: {n: int64}}}, sinks: {hook: {from: in, http: %q}}}", pipeline, in, hook.URL+path)
+		return millrace(t, "", append([]string{"run", file(t, "p.yaml", text), "-b", addr, "--admin-listen", "none"}, flags...)...)
+	}
+	run("p", "/a?token=old").want(t, 0, "1 row in")
+	run("renamed", "/a").want(t, 1, "has the results of pipeline p", "--drop-state hook")
+	millrace(t, "", "pipeline", "delete", "p", "-b", addr, "--yes").want(t, 0, "p.pipeline-deleted")
+	run("p", "/a?token=new").want(t, 1, "has the results of an earlier run", "--drop-state hook")
+	run("renamed", "/a").want(t, 1, "has the results of pipeline p")
+	if n := posts.Load(); n != 1 {
+		t.Fatalf("the webhook has %d rows, want 1", n)
+	}
+	run("other", "/b").want(t, 0, "1 row in")
+	run("p", "/a", "--drop-state", "hook").want(t, 0, "1 row in")
+	if n := posts.Load(); n != 3 {
+		t.Errorf("the webhook has %d rows, want 3", n)
 	}
 }
 

@@ -63,6 +63,9 @@ type OutboxPlan struct {
 	// that could count twice or stay outdated. After ErrTransient, the pipeline runs, and asks again before the first
 	// delivery. Any other error refuses the run.
 	EarlierResults func(ctx context.Context, env Env) (*EarlierResults, error)
+	// Receiver, if set, tells a target that cannot be asked for EarlierResults from the others of its verb, as a URL does.
+	// The log then remembers which pipelines have had a sink for it. It stores only a checksum, so the text can be secret.
+	Receiver string
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)
 }

@@ -28,8 +28,8 @@ type Deletion struct {
 	// Outdated lists the topics that Run creates or appends to. They record which output records the pipeline's rewinds
 	// have outdated, so that later readers still skip those records.
 	Outdated []string
-	// Remains is the topic in which Run lists the topics that have the pipeline's streams, so that no later pipeline
-	// writes those rows again. It is "" if there are none.
+	// Remains is the topic in which Run lists the topics and receivers that have the pipeline's rows, so that no later
+	// pipeline writes those rows again. It is "" if there are none.
 	Remains string
 
 	remains []overview.Remains

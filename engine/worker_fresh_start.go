@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/query/outputs"
 )
 
 // checkFreshStart refuses a pipeline without any epoch whose sinks would add their rows to those of an earlier run.
@@ -35,7 +36,7 @@ func (w *groupMembership) checkFreshStart(ctx context.Context) error {
 			continue
 		}
 		switch found, err := w.earlierResults(ctx, n); {
-		case err != nil && n.Sink.Outbox == nil:
+		case err != nil && (n.Sink.Outbox == nil || n.Sink.Outbox.Receiver != ""): // an error of the log
 			return fmt.Errorf("sink %s: look for earlier results: %w", n.Name, err)
 		case errors.Is(err, connectors.ErrTransient):
 			s.FreshStart.Unchecked = append(s.FreshStart.Unchecked, committed.ShapeOf(n).Target)
@@ -117,6 +118,17 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		}
 		return found, err
 	}
+	if receiver := outputs.ReceiverOf(n); receiver != "" {
+		deleted, err := overview.DeletedWriters(ctx, s.Client, []string{receiver})
+		if err != nil {
+			return nil, err
+		}
+		present, err := w.otherWriters(ctx, receiver)
+		if writers := append(present, deleted[receiver]...); len(writers) > 0 {
+			found = append(found, &connectors.EarlierResults{Target: "its receiver", Remedy: "send to another receiver", Writers: writers})
+		}
+		return found, err
+	}
 	if n.Sink.Outbox != nil {
 		remote, err := outbox.EarlierResults(ctx, n, s.Connector(n))
 		return append(found, remote), err
@@ -150,11 +162,10 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		}
 		inTopic := &connectors.EarlierResults{Target: "topic " + topic, Remedy: "run `millrace topic delete " + topic + "` if nobody needs its records, or write to another topic"}
 		if shared && hasRecords { // the records of a busy writer can hide those of the others
-			declared, err := overview.WritersOf(ctx, s.Client.Cluster(), topic, w.policy.Beside)
+			declared, err := w.otherWriters(ctx, topic)
 			if err != nil {
 				return nil, err
 			}
-			declared = slices.DeleteFunc(declared, func(name string) bool { return name == s.Plan.Graph.Name })
 			inTopic.Writers = slices.Concat(writers, declared, deleted[topic])
 		}
 		if len(inTopic.Writers) > 0 || !shared && hasRecords {
@@ -162,4 +173,10 @@ func (w *groupMembership) earlierResults(ctx context.Context, n *dsl.Node) (foun
 		}
 	}
 	return found, nil
+}
+
+// otherWriters returns the pipelines that have had a sink for a topic or a receiver, except this one and those beside it.
+func (w *groupMembership) otherWriters(ctx context.Context, target string) ([]string, error) {
+	s := w.shard
+	return overview.WritersOf(ctx, s.Client.Cluster(), target, append(slices.Clone(w.policy.Beside), s.Plan.Graph.Name))
 }

@@ -2,6 +2,7 @@ package program
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 
@@ -41,6 +42,8 @@ func SinkSpec[C, T any](name, summary string, open func(C) (Writer[T], error)) (
 			return nil, spec.Errorf(in.Config.Pos, "type-mismatch", "%s cannot take the rows of %s: %v", name, in.Name, err)
 		}
 		outbox := batching.Plan(in.Config)
+		settings, _ := json.Marshal(c) // without them, all sinks of this verb count as one target
+		outbox.Receiver = name + string(settings)
 		outbox.New = func(connectors.Env) (connectors.OutboxSink, error) {
 			return &sink[T]{out: out, open: func() (Writer[T], error) { return open(c) }}, nil
 		}

@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// Remains describes the rows of a stream that outlast their pipeline in a topic. Other writers can bury those rows, and
-// the log forgets who wrote them. So a deletion stores Remains in the topic with topicname.DeletedSuffix.
+// Remains describes the rows that outlast their pipeline in a stream's topic, or at a receiver such as a webhook. Other
+// writers can bury those rows, and a receiver cannot be asked. So a deletion stores Remains in the topic with topicname.DeletedSuffix.
 type Remains struct {
-	Topic  string        `json:"topic"`
-	End    *outputs.Mark `json:"end,omitempty"`    // nil if ACLs hid the topic
+	Topic  string        `json:"topic"`            // or a result of outputs.ReceiverOf
+	End    *outputs.Mark `json:"end,omitempty"`    // nil for a receiver, and if ACLs hid the topic
 	Inputs []string      `json:"inputs,omitempty"` // the pipeline's committed.Inputs
 }
 
@@ -59,13 +59,19 @@ func RemainsOf(ctx context.Context, c *client.Client, pipeline string) (all []Re
 			all = append(all, r)
 		}
 	}
+	for _, receiver := range described.Receivers {
+		all = append(all, Remains{Topic: receiver, Inputs: inputs})
+	}
 	return all, nil
 }
 
 // isThere reports whether the topic may still have some of the rows.
 func (r Remains) isThere(ctx context.Context, c *client.Client) (bool, error) {
+	if r.End == nil {
+		return true, nil
+	}
 	start, err := outputs.MarkStart(ctx, c, r.Topic)
-	return start == nil || r.End == nil || !start.Reaches(*r.End), err
+	return start == nil || !start.Reaches(*r.End), err
 }
 
 // KeepRemains stores the Remains of a pipeline that is about to be deleted.
@@ -77,7 +83,7 @@ func KeepRemains(ctx context.Context, c *client.Client, pipeline string, all []R
 	return keep(ctx, c, pipeline+topicname.DeletedSuffix, byTopic)
 }
 
-// DeletedWriters returns, for each of the topics, the deleted pipelines whose rows may still be there.
+// DeletedWriters returns, for each of the topics or receivers, the deleted pipelines whose rows may still be there.
 func DeletedWriters(ctx context.Context, c *client.Client, topics []string) (map[string][]string, error) {
 	listed, err := c.ListTopics(ctx)
 	if err != nil {

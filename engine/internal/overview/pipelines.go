@@ -73,7 +73,7 @@ func UsersOf(ctx context.Context, c *client.Client, topic string) (readers, writ
 	return readers, writers, err
 }
 
-// WritersOf returns the pipelines of which any version could write a topic, without asking for those in except.
+// WritersOf returns the pipelines of which any version could write a topic or a receiver, without asking for those in except.
 func WritersOf(ctx context.Context, cluster client.Cluster, topic string, except []string) ([]string, error) {
 	names, err := Pipelines(ctx, cluster)
 	if err != nil {

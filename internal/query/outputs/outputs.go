@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
-	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/lineage"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -50,6 +49,8 @@ type Outputs struct {
 	// an edit has removed. Both cover all versions of the pipeline, since the rows stay.
 	Families     []string `json:"families,omitempty"`
 	FormerTopics []string `json:"former_topics,omitempty"`
+	// Receivers holds the ReceiverOf each such sink, likewise of all versions.
+	Receivers []string `json:"receivers,omitempty"`
 	// Others maps each remaining component to what a topic sink for its rows would have in `from`, or to manyTables.
 	Others map[string]string `json:"others,omitempty"`
 	// Shared is set if several workers can share the pipeline. Each commits its own transaction.
@@ -132,32 +133,14 @@ func Of(g *dsl.Graph) *Outputs {
 			if n.Sink.TopicPrefix != "" {
 				o.Families = append(o.Families, n.Sink.TopicPrefix)
 			}
+			if receiver := ReceiverOf(n); receiver != "" {
+				o.Receivers = append(o.Receivers, receiver)
+			}
 		case !strings.Contains(n.Name, "."): // the others are not in the file
 			o.Others[n.Name] = n.Name
 		}
 	}
 	return o
-}
-
-// Writes reports whether a sink names a topic.
-func (o *Outputs) Writes(topic string) bool {
-	return slices.ContainsFunc(o.Sinks, func(s Sink) bool { return s.Topic == topic })
-}
-
-// MayHaveWritten reports whether any version of the pipeline could write a topic.
-func (o *Outputs) MayHaveWritten(topic string) bool {
-	inFamily := func(prefix string) bool { return topicname.InFamily(topic, prefix) }
-	return o.Writes(topic) || slices.Contains(o.FormerTopics, topic) || slices.ContainsFunc(o.Families, inFamily)
-}
-
-// inheritTargets adds the topics and families of the earlier versions.
-func (o *Outputs) inheritTargets(before *Outputs) {
-	o.Families = slices.Compact(slices.Sorted(slices.Values(slices.Concat(before.Families, o.Families))))
-	o.FormerTopics = slices.Clone(before.FormerTopics)
-	for _, s := range before.Sinks {
-		o.FormerTopics = append(o.FormerTopics, s.Topic)
-	}
-	o.FormerTopics = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(o.FormerTopics, o.Writes))))
 }
 
 func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
