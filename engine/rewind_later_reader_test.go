@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -144,19 +145,21 @@ func TestAReaderStopsAtTheFirstSignOfAHiddenRewind(t *testing.T) {
 	commitARow(s, writer)
 	s.must(RewindDownstream(t.Context(), writer, time.Time{}, PauseInfo{}, nil))
 	grantReader(t, admin)
-	commitARow(s, s.optionsAs(plainReader, anna))
-	commitARow(s, writer)
-
-	missing, ok := errors.AsType[*RightsMissing](s.refusalOf(s.optionsAs(plainReader, anna)))
-	if !ok {
-		t.Fatal("the reader names no missing right")
-	}
-	grant(t, admin, missing.Commands())
 	reader, err := open(s.optionsAs(plainReader, anna))
 	s.must(err)
 	ended := make(chan error, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	go func() { ended <- errors.Join(reader.Run(ctx), reader.Close()) }()
+	testwait.Until(t, "the first row", func() bool { return reader.Stats().RowsIn > 0 })
+	commitARow(s, writer)
+
+	// A run that has committed waits for a missing right. Any other would end, so this test does not restart the reader.
+	var commands []string
+	testwait.Until(t, "the missing right", func() bool {
+		commands = regexp.MustCompile(`millrace acl create .*`).FindAllString(reader.Stats().Cause, -1)
+		return commands != nil
+	})
+	grant(t, admin, commands)
 	testwait.Until(t, "the advice to rewind", func() bool {
 		now, _ := Observe("q").Overview(t.Context(), admin)
 		return strings.Contains(fmt.Sprintf("%+v", now), "rewind p --to earliest --downstream")
