@@ -35,21 +35,26 @@ type StateLoss struct {
 
 // Text returns what is lacking and why, for a sentence about the node that has the loss.
 func (l StateLoss) Text() string {
-	subject := "it counts"
+	subject := "it"
+	counts, lacks := " counts", " lacks "
 	switch {
 	case l.Unread:
 		return l.UnreadText()
 	case l.Inherited:
-		subject = l.Operator + " counts"
+		subject = l.Operator
 	case l.Columns != nil:
-		subject = strings.Join(l.Columns, ", ") + " counts"
+		subject = strings.Join(l.Columns, ", ")
 	case l.Final:
-		subject = "its final results count"
+		subject = "its final results"
+		counts, lacks = " count", " lack "
+	}
+	if l.Topics != "" {
+		return subject + lacks + l.TopicsText() + ", because " + l.Cause
 	}
 	if l.Since == nil {
-		return subject + " only a part of the rows, because " + l.Cause
+		return subject + counts + " only a part of the rows, because " + l.Cause
 	}
-	return subject + " only rows since " + eventtime.Time(*l.Since).Format(time.RFC3339) + ", because " + l.Cause
+	return subject + counts + " only rows since " + eventtime.Time(*l.Since).Format(time.RFC3339) + ", because " + l.Cause
 }
 
 func (l StateLoss) is(other StateLoss) bool {

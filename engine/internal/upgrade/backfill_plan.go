@@ -287,7 +287,7 @@ func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 	last.EndLosses(operators, b.writesAgain)
 	for _, n := range operators {
 		if gaps := b.incomplete[n]; len(gaps) > 0 && !followsOnly(n) {
-			loss := last.NewLoss(n, causeOf(gaps), firstComplete(n, reachOf(gaps)))
+			loss := lossOf(last, n, n, gaps)
 			loss.Accepted = accepted && !slices.Contains(b.graph.reloaded, n)
 			last.AddLoss(n, loss)
 		}

@@ -23,6 +23,7 @@ type gap struct {
 	// reaches is the highest event time of the rows that the gap affects, at the node where it was found. It can exceed
 	// end, since a missing row affects its whole window.
 	reaches int64
+	topics  []string // the topics that the missing rows were in, if the backfill may get older rows from other topics
 
 	unreadable  bool // the backfill cannot read the source at all
 	byRetention bool // retention has deleted the rows
@@ -62,6 +63,21 @@ func reachOf(gaps []gap) int64 {
 		t = max(t, g.reaches)
 	}
 	return t
+}
+
+// lossOf returns the loss that a node has if gaps reach the input of an operator.
+func lossOf(last *committed.Epoch, n, operator *dsl.Node, gaps []gap) committed.StateLoss {
+	loss := last.NewLoss(n, causeOf(gaps), firstComplete(operator, reachOf(gaps)))
+	var topics []string
+	for _, g := range gaps {
+		if g.topics == nil {
+			return loss
+		}
+		topics = append(topics, g.topics...)
+	}
+	slices.Sort(topics)
+	loss.Topics = someOf(slices.Compact(topics))
+	return loss
 }
 
 // gapFinder follows gaps from where they arise through the graph of a backfill.
@@ -207,7 +223,11 @@ func formerGap(p past, in committed.Input) gap {
 	} else if p.plan.Matches(in.Topic) {
 		cause = fmt.Sprintf("topic %s was deleted, or the ACLs hide it", in.Topic)
 	}
-	return newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
+	g := newGap(cause, *cmp.Or(in.End, new(columnar.MaxTime)))
+	if in.Topic != "" {
+		g.topics = []string{in.Topic}
+	}
+	return g
 }
 
 // keepsStreams reports whether an operator's results depend on earlier rows of a stream.

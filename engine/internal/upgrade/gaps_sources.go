@@ -353,6 +353,7 @@ func (p *partitionReplay) compaction(n *dsl.Node, table bool, index timeIndex) *
 // topicGaps returns what retention and compaction have taken from the partitions of a source.
 func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index timeIndex) (gaps []gap) {
 	var deleted, compacted []string
+	var deletedIn, compactedIn []string // their topics
 	deletedEnd, compactedEnd := columnar.MinTime, columnar.MinTime
 	for _, p := range partitions {
 		if p.trimmed() {
@@ -361,19 +362,24 @@ func topicGaps(n *dsl.Node, partitions []partitionReplay, table bool, index time
 				end = min(end, eventtime.Add(p.oldest.UnixMicro(), t.MaxAhead.Microseconds()))
 			}
 			deleted, deletedEnd = append(deleted, fmt.Sprintf("%s before offset %d", p.tp, p.logStart)), max(deletedEnd, end)
+			deletedIn = append(deletedIn, p.tp.Topic)
 		}
 		if c := p.compaction(n, table, index); c != nil {
 			compacted, compactedEnd = append(compacted, p.tp.String()), max(compactedEnd, c.Highest)
+			compactedIn = append(compactedIn, p.tp.Topic)
 		}
+	}
+	if !slices.ContainsFunc(partitions, func(p partitionReplay) bool { return p.tp.Topic != partitions[0].tp.Topic }) {
+		deletedIn, compactedIn = nil, nil
 	}
 	if deleted != nil {
 		g := newGap(fmt.Sprintf("records of source %s are deleted (%s)", n.Name, someOf(deleted)), deletedEnd)
-		g.byRetention = true
+		g.byRetention, g.topics = true, deletedIn
 		gaps = append(gaps, g)
 	}
 	if compacted != nil {
 		g := newGap(fmt.Sprintf("compaction has removed records of source %s (%s)", n.Name, someOf(compacted)), compactedEnd)
-		g.ofVersions = table
+		g.ofVersions, g.topics = table, compactedIn
 		gaps = append(gaps, g)
 	}
 	return gaps

@@ -72,7 +72,7 @@ func (r *refresh) losses(p past, b *backfillPlan) []committed.StateLoss {
 	case r.skips:
 		return []committed.StateLoss{p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestEventTime(table)))}
 	case r.own != nil && !plan.Windowed(table) && len(b.gapsOf(table)) > 0:
-		loss := p.last.NewLoss(r.sink, causeOf(b.gapsOf(table)), firstComplete(table, reachOf(b.gapsOf(table))))
+		loss := lossOf(p.last, r.sink, table, b.gapsOf(table))
 		loss.Accepted = true
 		return []committed.StateLoss{loss}
 	case !r.backfills || b.spared[table] == nil:

@@ -29,18 +29,20 @@ func (p *Plan) noteSinkLosses() {
 		if len(l.Columns) > 1 {
 			counts = "count"
 		}
+		kept := ""
+		if l.Ends && sink.Windows != "" && l.Columns == nil {
+			kept = "; final windows that the sink already had keep their values"
+		}
 		switch {
 		case l.Since != nil && l.Ends && ownTime && !from.IsZero() && from.UnixMicro() >= *l.Since:
 		case l.OnlyColumns && !slices.ContainsFunc(l.Columns, p.names) && !slices.Contains(l.Columns, sink.Time):
 		case l.Unread:
 			p.notef(incomplete+"%s", l.UnreadText())
+		case l.Topics != "":
+			p.notef(incomplete+"%s lacks %s, because %s%s", what, l.TopicsText(), l.Cause, kept)
 		case l.Since == nil:
 			p.notef(incomplete+"%s %s only a part of the rows, because %s", what, counts, l.Cause)
 		default:
-			kept := ""
-			if l.Ends && sink.Windows != "" && l.Columns == nil {
-				kept = "; final windows that the sink already had keep their values"
-			}
 			p.notef(incomplete+"%s %s only rows since %s, because %s%s", what, counts, question.TimeText(time.UnixMicro(*l.Since)), l.Cause, kept)
 		}
 	}

@@ -17,15 +17,23 @@ type Loss struct {
 	Since *int64 `json:"since,omitempty"`
 	// Unread is set if Operator names a source that has gone without some records. It has the others from before Since.
 	Unread bool `json:"unread,omitzero"`
+	// Topics names the topics whose rows are lacking, if the rows of other topics from before Since are counted.
+	Topics string `json:"topics,omitempty"`
 }
+
+// TopicsText says which rows a loss with Topics lacks.
+func (l Loss) TopicsText() string { return "some rows of " + l.Topics + l.before() }
 
 // UnreadText describes a loss that is Unread.
 func (l Loss) UnreadText() string {
-	when := ""
-	if l.Since != nil {
-		when = " from before " + time.UnixMicro(*l.Since).UTC().Format(time.RFC3339)
+	return "source " + l.Operator + " lacks some rows" + l.before() + ", because " + l.Cause
+}
+
+func (l Loss) before() string {
+	if l.Since == nil {
+		return ""
 	}
-	return "source " + l.Operator + " lacks some rows" + when + ", because " + l.Cause
+	return " from before " + time.UnixMicro(*l.Since).UTC().Format(time.RFC3339)
 }
 
 // Losses holds the losses that each sink inherits, by its name.
