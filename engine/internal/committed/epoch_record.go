@@ -58,7 +58,7 @@ type Record struct {
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
 	// Highest holds the end of each partition's timeIndex.
 	Highest map[string]indexEntry `json:"highest,omitempty"`
-	// Origins holds where the pipeline has begun to read partitions, unless it was simply at offset 0.
+	// Origins holds where the pipeline has begun to read partitions, unless it was simply at offset 0 without a watermark.
 	Origins map[string]Origin `json:"origins,omitempty"`
 	// Compactions holds the gaps that the last rewind found in compacted partitions.
 	Compactions map[string]Compaction `json:"compactions,omitempty"`

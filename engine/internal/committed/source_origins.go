@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Origin is where a pipeline has begun to read a partition. Nothing in the log shows that later, and a rewind must begin
@@ -19,6 +20,9 @@ type Origin struct {
 	First int64 `json:"first"`
 	// Snapshot is the end of the records that were a table's snapshot; see plan.HasSnapshot.
 	Snapshot *int64 `json:"snapshot,omitempty"`
+	// Watermark is the watermark of the other splits, at which a partition that was added later has begun; otherwise 0.
+	// It serves only to explain late rows.
+	Watermark int64 `json:"watermark,omitzero"`
 }
 
 // Begin makes the next epoch record the origin of a split that has no position. It returns the position at which to open
@@ -54,12 +58,35 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		from = PositionOf(first)
 	}
 	if moves || origin != (Origin{}) {
-		if last.origins == nil {
-			last.origins = map[string]Origin{}
-		}
-		last.origins[tp.String()] = origin
+		last.setOrigin(tp, origin)
 	}
 	return from, nil
+}
+
+func (c *Epoch) setOrigin(tp client.TopicPartition, origin Origin) {
+	if c.origins == nil {
+		c.origins = map[string]Origin{}
+	}
+	c.origins[tp.String()] = origin
+}
+
+// BeginAtWatermark makes the next epoch record the Origin.Watermark of a new split of a stream. It follows Log.Begin.
+func (c *Epoch) BeginAtWatermark(n *dsl.Node, split string, watermark int64) {
+	tp, isTopic := c.topicSplits[SplitKey{n.Name, split}]
+	if !isTopic || watermark == columnar.MinTime || c.plan.IsTableSource(n) {
+		return
+	}
+	origin := c.origins[tp.String()]
+	origin.Watermark = watermark
+	c.setOrigin(tp, origin)
+}
+
+// FirstWatermark returns the Origin.Watermark of a split, or nil if it has none.
+func (c *Epoch) FirstWatermark(n *dsl.Node, split string) *int64 {
+	if origin := c.origins[c.topicSplits[SplitKey{n.Name, split}].String()]; origin.Watermark != 0 {
+		return &origin.Watermark
+	}
+	return nil
 }
 
 // laterStart returns where a partition begins under `start: latest` after its source's first epoch. That option applies

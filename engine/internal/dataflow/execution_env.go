@@ -124,6 +124,7 @@ type Split struct {
 	Watermark int64              // the committed watermark
 	Hold      sinkwatermark.Hold // the committed state of its wait for an upstream pipeline
 	Newest    *int64             // no row so far has a later event time; nil if unknown
+	Began     *int64             // the watermark of the others, at which it began as a new partition; otherwise nil
 	Marks     map[string][]byte  // the committed marks; see connectors.Marker
 	Arrivals  *arrivals.Journal  // the times of arrival to repeat, or nil
 	Entries   []*redrive.Entry   // redriven dead letters, which enter before the split is read

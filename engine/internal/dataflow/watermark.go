@@ -29,6 +29,7 @@ type splitTime struct {
 	final    int64                     // in a backfill, the watermark that the pipeline has committed; otherwise MinTime
 
 	// Any goroutine can read these:
+	began    *int64                                // see Split.Began
 	seen     atomic.Int64                          // the watermark, for the tables that follow the split
 	disorder atomic.Int64                          // how far the watermark trails the rows; see watermark_disorder.go
 	advance  atomic.Pointer[eventtime.IdleAdvance] // the last idle advance; nil before the first
@@ -66,7 +67,7 @@ func (b *Builder) startTime(t *splitTask, at Split, streams *joinedStreams) {
 	}
 	st.Split = eventtime.NewSplit(timeSettings(b.env.Plan, n), from, time.Now())
 	st.shared, st.turn = b.time, make(chan struct{}, 1)
-	st.final = columnar.MinTime
+	st.final, st.began = columnar.MinTime, at.Began
 	if st.IsTable() {
 		st.streams = streams
 	}

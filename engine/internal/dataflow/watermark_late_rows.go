@@ -33,7 +33,7 @@ type lateRows struct {
 	file  string        // the path of the pipeline's file
 
 	idleLateness *idleLateness
-	split        *splitTask // the split that runs the chain, if it can become idle; otherwise nil
+	split        *splitTask // the split that runs the chain, if idleLateness watches it; otherwise nil
 
 	batch []lateRow // the late rows of the batch that is passing through the chain
 	fates []string  // where the rows were late whose late port is not read, and what became of them

@@ -358,6 +358,7 @@ func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][
 			at := s.Last.Position(n, split.ID)
 			if !at.Known {
 				at.Watermark = arrival
+				s.Last.BeginAtWatermark(n, split.ID, arrival)
 			}
 			var marks committed.Marks
 			if _, has := s.Sources[n].(connectors.Marker); has {
@@ -366,6 +367,7 @@ func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][
 			splits[n] = append(splits[n], dataflow.Split{
 				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: marks, Arrivals: journals[split.ID],
 				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished, Hold: at.Hold, Newest: s.Last.Newest(n, split.ID),
+				Began: s.Last.FirstWatermark(n, split.ID),
 			})
 		}
 	}
