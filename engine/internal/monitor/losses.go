@@ -65,6 +65,10 @@ type Loss struct {
 	Oldest time.Time `json:"oldest,omitzero"`
 	// Sinks names the sinks whose results lack late rows, separated by spaces. Queries of those sinks say so.
 	Sinks string `json:"sinks,omitempty"`
+	// FirstEpoch is the first epoch that has lost such rows. It is 0 if that is unknown, or if rows were lost outside epochs.
+	FirstEpoch uint64 `json:"first_epoch,omitzero"`
+	// Reread is set if a rewind may have had some of the rows read again. Rows is then only an upper bound.
+	Reread bool `json:"reread,omitzero"`
 }
 
 // String returns the node, the number of rows and the text.
@@ -81,6 +85,9 @@ func (l Loss) String() string {
 		rows = "an unknown number of rows"
 	case 1:
 		rows = "1 row"
+	}
+	if l.Reread && l.Rows > 0 {
+		rows = "at most " + rows + " (a rewind may have read some of them again)"
 	}
 	if l.Kind == LossLate {
 		return fmt.Sprintf("%s %s: the results lack %s: %s", l.NodeKind, l.Node, rows, l.Text)
@@ -103,6 +110,7 @@ func SumLosses(lists ...[]Loss) (sum []Loss) {
 			l.Serious = slices.MaxFunc([]time.Time{l.Serious, was.Serious}, time.Time.Compare)
 			l.Oldest = slices.MinFunc([]time.Time{l.Oldest, was.Oldest}, time.Time.Compare)
 			l.Sinks = MergeNames(l.Sinks, was.Sinks)
+			l.FirstEpoch, l.Reread = min(l.FirstEpoch, was.FirstEpoch), l.Reread || was.Reread
 			sum = sum[:n-1]
 		}
 		sum = append(sum, l)
@@ -136,6 +144,8 @@ type Lost struct {
 	Paused bool
 	Oldest time.Time // see Loss
 	Sinks  string    // likewise
+
+	epoch uint64 // 0 outside epochs
 }
 
 type lossKey struct {
@@ -207,7 +217,7 @@ func (p *Progress) LoseInEpoch(l Lost) {
 
 // CommitLosses adds the losses of an epoch that has succeeded to the totals. provisional is set if the epoch is part of
 // an end-of-input flush.
-func (p *Progress) CommitLosses(provisional bool) {
+func (p *Progress) CommitLosses(epoch uint64, provisional bool) {
 	s := &p.lost
 	b := &p.losses
 	now := time.Now()
@@ -218,6 +228,7 @@ func (p *Progress) CommitLosses(provisional bool) {
 	lost := p.drainEpochLosses()
 	read := p.advanceWindow(now)
 	for _, l := range lost {
+		l.epoch = epoch
 		e, key := p.addLoss(l, now), lossKey{l.Node, l.Kind}
 		if provisional {
 			e.Provisional += l.Rows
@@ -309,7 +320,7 @@ func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 	b, key := &w.losses, lossKey{l.Node, l.Kind}
 	e := b.entries[key]
 	if e == nil {
-		e = &lossEntry{Loss: Loss{Node: l.Node.Name, NodeKind: l.Node.Kind, Kind: l.Kind, First: now, Oldest: l.Oldest}}
+		e = &lossEntry{Loss: Loss{Node: l.Node.Name, NodeKind: l.Node.Kind, Kind: l.Kind, First: now, Oldest: l.Oldest, FirstEpoch: l.epoch}}
 		b.entries[key] = e
 		w.Changed.Notify() // so that the status topic has the loss before the run can be killed
 	}
@@ -318,7 +329,7 @@ func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 		e.paused = l.Paused
 	}
 	e.Oldest = slices.MinFunc([]time.Time{l.Oldest, e.Oldest}, time.Time.Compare)
-	e.Sinks = MergeNames(e.Sinks, l.Sinks)
+	e.Sinks, e.FirstEpoch = MergeNames(e.Sinks, l.Sinks), min(e.FirstEpoch, l.epoch)
 	e.Rows, e.Last = e.Rows+l.Rows, now
 	if l.Kind != LossLate && l.Kind != LossFailed {
 		e.Serious = now

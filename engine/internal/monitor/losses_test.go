@@ -17,13 +17,13 @@ func TestLossesCountWhenCommitted(t *testing.T) {
 	lose(5)
 	p.LoseInEpoch(Lost{Node: n, Kind: LossLate, Rows: 7})
 	p.DiscardResults()
-	if p.CommitLosses(false); p.Snapshot().Losses != nil || logged.Len() > 0 {
+	if p.CommitLosses(1, false); p.Snapshot().Losses != nil || logged.Len() > 0 {
 		t.Fatalf("an aborted epoch has lost %v: %s", p.Snapshot().Losses, &logged)
 	}
 	lose(5)
-	p.CommitLosses(false)
+	p.CommitLosses(1, false)
 	lose(2)
-	p.CommitLosses(true)
+	p.CommitLosses(1, true)
 	p.Returned(nil)
 	got := p.Snapshot().Losses
 	if len(got) != 1 || got[0].String() != "sink out lost 7 rows: raise it" || got[0].Provisional != 2 || got[0].Serious.IsZero() {
@@ -45,7 +45,7 @@ func TestLateRowsAreSeriousByTheirRecentShare(t *testing.T) {
 			if late > 0 {
 				p.LoseInEpoch(Lost{Node: n, Kind: LossLate, Rows: late})
 			}
-			p.CommitLosses(false)
+			p.CommitLosses(1, false)
 			return !p.Snapshot().Losses[0].Serious.IsZero()
 		}
 		for i, step := range []struct {
@@ -67,7 +67,7 @@ func TestLossesOfABackfillReachItsShard(t *testing.T) {
 	backfill := p.NewBackfill(g)
 	for range 2 {
 		backfill.Context(g.Nodes[1]).Loss("limit", "raise it").Add(3)
-		backfill.CommitLosses(false)
+		backfill.CommitLosses(1, false)
 	}
 	backfill.EndBackfill()
 	p.Returned(nil)

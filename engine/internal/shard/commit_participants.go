@@ -109,7 +109,7 @@ func (c *counters) Record(context.Context, *commit.Epoch) error {
 func (c *counters) Committed(_ context.Context, e *commit.Epoch) error {
 	p := c.progress
 	p.ShowResults()
-	p.CommitLosses(e.Tentative)
+	p.CommitLosses(e.Outcome.Epoch, e.Tentative)
 	for _, l := range c.discards {
 		p.Lose(l.Node, l.Kind, l.Rows, l.Text)
 	}

@@ -274,7 +274,7 @@ func (s *Shard) publishWatermark(acks *dataflow.Acks) {
 func (s *Shard) epochSucceeded(ex *dataflow.Execution, acks *dataflow.Acks) {
 	s.trackSplits(acks)
 	s.Progress.ShowResults()
-	s.Progress.CommitLosses(s.Commits.Tentative)
+	s.Progress.CommitLosses(s.Last.Number.Load(), s.Commits.Tentative)
 	s.firstAttempt.begin(s.Last.Number.Load())
 	if !s.Commits.Tentative {
 		ex.MeasureState()

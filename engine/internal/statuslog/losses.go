@@ -92,8 +92,8 @@ func (b *Board) endLosses(r monitor.Recount) []Entry {
 	}
 	entries := []Entry{{recountKey, r}}
 	for key, losses := range b.losses {
-		if slices.ContainsFunc(losses, r.Ends) {
-			b.losses[key] = slices.DeleteFunc(slices.Clone(losses), r.Ends)
+		if remaining := r.Apply(losses); !slices.Equal(remaining, losses) {
+			b.losses[key] = remaining
 			entries = append(entries, Entry{key, b.losses[key]})
 		}
 	}
@@ -113,7 +113,7 @@ type lossTotals struct {
 // yet.
 func (t *lossTotals) followRewind(b Board, p *monitor.Progress) {
 	if t.loaded && t.recounted != b.recount.next {
-		t.earlier, t.recounted = slices.DeleteFunc(t.earlier, b.recount.Ends), b.recount.next
+		t.earlier, t.recounted = b.recount.Apply(t.earlier), b.recount.next
 		p.EndLosses(b.recount.Recount)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators"
@@ -118,6 +119,9 @@ func (r *rewind) recount() monitor.Recount {
 			nodes[n.Kind] = append(nodes[n.Kind], n.Name)
 		case r.to != columnar.MinTime && (!r.policy.AcceptGap || r.hasAllInput(n)):
 			nodes.AddFrom(n, time.UnixMicro(r.to).UTC())
+			if r.atPoint() && !slices.ContainsFunc(r.plan.Sources, func(f *plan.Fragment) bool { return r.plan.SourceTopics(f.Head) == "" }) {
+				nodes.AddAfter(n, r.chain.point[0].Epoch)
+			}
 		}
 	}
 	return nodes
