@@ -196,6 +196,9 @@ func connectorNotes(p pipeview.Pipeline) (lines []string) {
 		if n.Snapshot != nil {
 			lines = append(lines, fmt.Sprintf("%s: snapshot at %s of about %s", connectorName(n.ID), term.Thousands(n.Snapshot.Done), term.Quantity(n.Snapshot.Total, "row")))
 		}
+		if n.NoTopic && p.State == engine.StatusRunning {
+			lines = append(lines, connectorName(n.ID)+": no topic matches its pattern yet, or the ACLs hide them all")
+		}
 		if n.TooOld > 0 {
 			lines = append(lines, fmt.Sprintf("%s: skipped %s older than max_age", connectorName(n.ID), term.Quantity(n.TooOld, "row")))
 		}

@@ -90,6 +90,8 @@ type NodeStats struct {
 	Outdated int64
 	// TooOld counts the rows that a sink has skipped because of its max_age. They are not part of In.
 	TooOld int64
+	// NoTopic is set while the patterns of a source match no topic.
+	NoTopic bool
 
 	// BytesIn and BytesOut are as in EdgeStats, except that a source's input and a sink's output
 	// count encoded records where the connector provides their size.
@@ -194,7 +196,7 @@ func (st *Node) snapshot(n *dsl.Node) NodeStats {
 	times, tasks := st.Time.Total()
 	s := NodeStats{
 		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(), TooOld: st.TooOld.Load(),
-		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
+		NoTopic: st.NoTopic.Load(), Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
 		StateBytes: st.StateBytes.Load(), StateKeys: st.StateKeys.Load(),
 		StateDiskBytes: st.StateDiskBytes.Load(), StateKeysOnDisk: st.StateKeysOnDisk.Load(),
 		StateMisses: st.StateMisses.Load(), StateEvictions: st.StateEvictions.Load(), StateStalled: time.Duration(st.StateStalled.Load()),

@@ -38,6 +38,7 @@ type nodeReport struct {
 	LagKnown  bool      `json:"lag_known,omitzero"`
 	Remote    bool      `json:"remote,omitzero"`
 	Outage    bool      `json:"outage,omitzero"`
+	NoTopic   bool      `json:"no_topic,omitzero"`
 }
 
 // counts returns the node's integers in the order of a report. Other versions read it, so add only at the end.
@@ -66,7 +67,7 @@ func (p *Progress) encode(s shardStats) []byte {
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
-			Name: n.Name, Kind: n.Kind, Tasks: n.Tasks, Watermark: n.Watermark,
+			Name: n.Name, Kind: n.Kind, Tasks: n.Tasks, Watermark: n.Watermark, NoTopic: n.NoTopic,
 			Metered: s.metered[i], LagKnown: n.Lag.Known, Remote: n.Remote.Reported, Outage: n.Remote.Outage != "",
 		}
 		for _, count := range n.counts() {
@@ -89,7 +90,7 @@ func (r *report) toStats() shardStats {
 	}}
 	for _, node := range r.Nodes {
 		n := NodeStats{
-			Name: node.Name, Kind: node.Kind, Tasks: node.Tasks, Watermark: node.Watermark,
+			Name: node.Name, Kind: node.Kind, Tasks: node.Tasks, Watermark: node.Watermark, NoTopic: node.NoTopic,
 			Lag: Lag{Known: node.LagKnown}, Remote: Remote{Reported: node.Remote},
 		}
 		if node.Outage {

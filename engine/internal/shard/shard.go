@@ -29,6 +29,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/fetchpace"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -261,6 +262,10 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 		}
 		if err := s.Last.AddSplits(n, splits[n]); err != nil {
 			return nil, err
+		}
+		if topics := s.Plan.SourceTopics(n); topics.HasPatterns() {
+			hasTopic := func(at connectors.Split) bool { return logrange.OfSplit(topics, at.ID, at.Partition).Topic != "" }
+			s.Progress.Node(n).NoTopic.Store(!slices.ContainsFunc(splits[n], hasTopic))
 		}
 	}
 	if s.Plan.HasPatterns() {

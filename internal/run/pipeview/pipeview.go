@@ -120,6 +120,7 @@ type Node struct {
 	Late      int64     `json:"late"`
 	Errors    int64     `json:"errors"`
 	TooOld    int64     `json:"too_old,omitempty"`
+	NoTopic   bool      `json:"no_topic,omitempty"`
 	Busy      float64   `json:"busy"`
 	Waiting   float64   `json:"waiting"`
 	Watermark time.Time `json:"watermark,omitzero"`
@@ -216,7 +217,7 @@ func DelaysOf(delays []engine.Delay) (all []Delay) {
 
 // NodeOf returns a node's counters, without rates and errors.
 func NodeOf(s engine.NodeStats, keyed bool) Node {
-	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: s.In, RowsOut: s.Out, Late: s.Late, Errors: s.Errors, TooOld: s.TooOld, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
+	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: s.In, RowsOut: s.Out, Late: s.Late, Errors: s.Errors, TooOld: s.TooOld, NoTopic: s.NoTopic, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
 	if s.Remote.Reported && s.Remote.BacklogBytes >= 0 {
 		n.Backlog = &s.Remote.BacklogBytes
 	}

@@ -86,6 +86,7 @@ const STALL_SECONDS = 10;
  * @property {number} rows_out_per_second
  * @property {number} late
  * @property {number} errors
+ * @property {boolean} [no_topic] the patterns of a source match no topic
  * @property {number} [too_old] the rows that a sink has skipped
  * @property {number} busy
  * @property {number} waiting the share of time for which a later node blocks it
