@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/framed"
+	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -59,6 +61,7 @@ type variant struct {
 	schema   *codec.Schema
 	typeName string // as in codec.TypeNamer
 	sample   []byte
+	topic    string // of the sample
 }
 
 // variantsIn returns the variants that records have, the last record's first, and whether any names a schema.
@@ -84,7 +87,7 @@ func variantsIn(ctx context.Context, env codec.Env, records []Record) (all []var
 			}
 			seen[id] = k
 		}
-		v := variant{schema: k.schema, sample: slices.Concat(tail, payload)}
+		v := variant{schema: k.schema, sample: slices.Concat(tail, payload), topic: r.Topic}
 		if k.namer != nil {
 			v.typeName = k.namer.TypeName(v.sample)
 		}
@@ -102,6 +105,10 @@ func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records [
 	variants, named, err := variantsIn(ctx, env, records)
 	if err != nil {
 		return err
+	}
+	several := topicname.Selection(env.Topic).IsSeveral()
+	if several && variants != nil { // the topic with the newest schema decides the columns
+		env.Topic = slices.MaxFunc(variants, func(a, b variant) int { return cmp.Compare(a.schema.ID, b.schema.ID) }).topic
 	}
 	versions, err := env.Registry.Versions(ctx, env.Subject())
 	switch {
@@ -132,6 +139,10 @@ func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records [
 	} else if s.column(codec.TypeColumn) == nil {
 		s.Columns = slices.Insert(s.Columns, 0, &Column{Path: []string{codec.TypeColumn}, Type: columnar.Type{Kind: columnar.String}})
 		s.note(Finding{}, "the records are of %d types, which the column %s names", len(types), codec.TypeColumn)
+	}
+	if several && position(variants[0]) >= 0 { // otherwise each topic's own subject must have all the columns
+		s.options = map[string]string{"subject": env.Subject(), "version": s.options["version"]}
+		maps.DeleteFunc(s.options, func(_, value string) bool { return value == "" })
 	}
 	return nil
 }
