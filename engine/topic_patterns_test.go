@@ -289,6 +289,147 @@ func TestAPatternOverTwoWritersIsRewoundWithThem(t *testing.T) {
 	})
 }
 
+// The second pipeline reads two topics by a pattern, and writes what the third reads by another.
+func TestTwoWorkersOfAPatternAreRewoundDownstream(t *testing.T) {
+	skipIfShort(t)
+	router := chainedFile("price", ordersIn, "out: {from: orders, "+scaled+"}", `out: {from: out, topic: {name: ~-p, suffix: 'id % 2 == 0 ? "riced" : "assed"'}}`)
+	report := strings.Replace(reportOf("priced"), "topic: ~-priced", `topic: "~-p*"`, 1)
+	for name, files := range map[string][]string{
+		"the reader": {statelessPrice, passOn, report},
+		"the writer": {router, streamStep("pass", strings.Replace(chainedSource("priced"), "~-priced", `"~-p*"`, 1), "out: {from: priced, dedup: {by: [id], within: 1m}}", "other"), reportOf("other")},
+		"the first":  {strings.Replace(dedupPrice, "topic: orders", `topic: "order*"`, 1), reportOf("priced")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inChain(t, 2, files, func(c *chainSite) {
+				c.rewind(c.deployBadly("100"))
+				c.sell(2)
+				c.expectMended()
+			})
+		})
+	}
+}
+
+func TestFailedRowsOfAPatternAreReplayedWithTheirTopics(t *testing.T) {
+	const nodes = `operators: {n: {from: s, map: {tenant: tenant, n: BROKEN}}}
+sinks: {o: {from: n, topic: out}, dead: {from: errors, topic: dead}}`
+	inLetterSite(t, `topic: "usage-*", schema: {v: string}, record: {tenant: topic}`, nodes, func(_ *testing.T, s *letterSite) {
+		s.sendText("usage-a", `{"v":"1x"}`) // both topics have the same partitions and offsets
+		s.sendText("usage-b", `{"v":"2x"}`)
+		s.deploy(brokenNumber, Options{})
+		s.awaitLetters(4)
+		s.deploy(fixedNumber, Options{})
+		s.replay(ErrorFilter{}, 4, 0, 0, 0)
+		s.replay(ErrorFilter{}, 0, 0, 0, 0)
+		const a, b = `{"tenant":"usage-a","n":1}`, `{"tenant":"usage-b","n":2}`
+		s.wantRows("out", a, a, b, b)
+	})
+}
+
+// hoursFile returns a pipeline that counts each topic's rows by hour.
+func hoursFile(topic, idle string, workers int) string {
+	return fmt.Sprintf(`pipeline: p
+options: {workers: %d, state_partitions: 4}
+sources:
+  usage: {topic: %s, schema: {at: timestamp(ms)}, record: {tenant: topic}, event_time: {field: at, out_of_order: 3h, idle: %s, on_silence: wait}}
+operators:
+  hours: {from: usage, aggregate: {by: [tenant], window: {tumbling: 1h}, compute: {total: count()}}}
+sinks:
+  hours: {from: hours, topic: usage-totals, key: [tenant, window_start]}
+`, workers, topic, idle)
+}
+
+// useAgo writes two rows of some age, and lets the pipeline read them.
+func (s *site) useAgo(tenant string, age time.Duration) {
+	s.t.Helper()
+	s.sendText("usage-"+tenant, fmt.Sprintf(`{"at":%d}`, time.Now().Add(-age).UnixMilli()))
+	time.Sleep(15 * time.Second)
+}
+
+// awaitLoss waits until the first loss in the status contains a text. It returns the whole message.
+func (s *site) awaitLoss(want string) (text string) {
+	s.t.Helper()
+	observer := Observe("p")
+	testwait.For(s.t, func() error {
+		o, err := observer.Overview(s.t.Context(), s.cluster)
+		s.must(err)
+		if len(o.Losses) == 0 || !strings.Contains(o.Losses[0].String(), want) {
+			return fmt.Errorf("the losses are %v, want %q", o.Losses, want)
+		}
+		text = o.Losses[0].String()
+		return nil
+	})
+	return text
+}
+
+// The warning said that the input had paused, and advised to raise idle.
+func TestLateRowsOfAPatternNameTheNewTopic(t *testing.T) {
+	for _, idle := range []string{"1s", "never"} {
+		t.Run(idle, func(t *testing.T) {
+			forWorkers(t, func(s *site, workers int) {
+				file := hoursFile(allUsage, idle, workers)
+				s.useAgo("a", time.Minute)
+				stop := s.startAll(workers, file)
+				time.Sleep(5 * time.Second)
+				s.must(s.client.EnsureTopics(s.t.Context(), client.TopicSpec{Name: "usage-z", Partitions: 2}))
+				time.Sleep(15 * time.Second)
+				s.useAgo("a", 0) // which an idle topic follows
+				stop()
+				s.startAll(workers, file)
+				s.useAgo("z", 9*time.Hour)
+				text := s.awaitLoss("a new topic or partition begins at the watermark of the others: usage-z/")
+
+				_, remedy, _ := strings.Cut(text, "--to ")
+				remedy, _, _ = strings.Cut(remedy, "`")
+				to, err := time.Parse(time.RFC3339, remedy)
+				s.must(err)
+				s.must(Rewind(s.t.Context(), s.options(file, Options{}), to, PauseInfo{}))
+				s.useAgo("z", 0)
+				s.expectUsage("z=2")
+				s.expectLosses()
+			})
+		})
+	}
+}
+
+// After a rewind, the status said that the results lacked twice as many rows as were late.
+func TestLateRowsOfAPatternOrATopicCountOnceAfterARewind(t *testing.T) {
+	for topic, tenant := range map[string]string{allUsage: "z", "usage-a": "a"} {
+		t.Run(topic, func(t *testing.T) {
+			forWorkers(t, func(s *site, workers int) {
+				file := hoursFile(topic, "1s", workers)
+				s.useAgo("a", 0)
+				s.startAll(workers, file)
+				s.useAgo("a", 0)
+				for _, want := range []string{"the results lack 2 rows", "the results lack at most 6 rows"} { // the second rewind rereads only 2 of 4
+					s.useAgo("a", 0)
+					before := time.Now()
+					time.Sleep(time.Second)
+					s.useAgo(tenant, 9*time.Hour)
+					s.must(RewindDownstream(s.t.Context(), s.options(file, Options{}), before, PauseInfo{}, nil))
+					time.Sleep(30 * time.Second)
+					s.awaitLoss(want)
+				}
+			})
+		})
+	}
+}
+
+// The note said that the totals counted only rows since the deletion, although they had older rows of other topics.
+func TestALossOfAPatternNamesTheDeletedTopics(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		file := strings.Replace(hoursFile(allUsage, "1s", 1), "out_of_order: 3h, idle: 1s, on_silence: wait", "", 1)
+		for _, tenant := range []string{"a", "b", "c"} {
+			s.useAgo(tenant, 0)
+		}
+		s.startAll(1, file)
+		s.expectUsage("a=2 b=2 c=2")
+		s.must(s.client.DeleteTopics(t.Context(), "usage-b", "usage-c"))
+		s.useAgo("b", 0)
+		s.must(RewindDownstream(t.Context(), s.options(file, Options{State: &StatePolicy{AcceptGap: true}}), time.Time{}, PauseInfo{}, nil))
+		s.awaitLoss("operator hours is incomplete: it lacks some rows of usage-b, usage-c from before ")
+	})
+}
+
 func TestWorkersShareTheTopicsOfAPattern(t *testing.T) {
 	skipIfShort(t)
 	inSite(t, func(_ *testing.T, s *site) {
