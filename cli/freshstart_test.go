@@ -129,7 +129,7 @@ func TestAFreshStartRefusesAWebhookWithItsResults(t *testing.T) {
 		return millrace(t, "", append([]string{"run", file(t, "p.yaml", text), "-b", addr, "--admin-listen", "none"}, flags...)...)
 	}
 	run("p", "/a?token=old").want(t, 0, "1 row in")
-	run("renamed", "/a").want(t, 1, "has the results of pipeline p", "--drop-state hook")
+	run("renamed", "/a/").want(t, 1, "has the results of pipeline p", "--drop-state hook")
 	millrace(t, "", "pipeline", "delete", "p", "-b", addr, "--yes").want(t, 0, "p.pipeline-deleted")
 	run("p", "/a?token=new").want(t, 1, "has the results of an earlier run", "--drop-state hook")
 	run("renamed", "/a").want(t, 1, "has the results of pipeline p")

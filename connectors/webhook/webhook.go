@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -67,7 +68,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	outbox.MaxRows *= maxRequests / 2
 	outbox.MaxBytes *= maxRequests / 2
 	outbox.Layout = fmt.Sprintf("%s, %d rows and %d bytes a request", describe(in.Format), rows, size)
-	outbox.Receiver = netconf.Resource(in.Config.Get("url").Text)
+	outbox.Receiver = strings.TrimRight(netconf.Resource(in.Config.Get("url").Text), "/")
 	route.addTo(outbox, to)
 	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) {
 		encoder, err := newEncoder(env.Logger)
