@@ -60,7 +60,7 @@ func (a *aging) checkQuery(p part, from, to int64) {
 	says := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(strings.Join(notes, "\n"), word) })
 	}
-	namesLoss := says("counts only", "count only a", "count only rows")
+	namesLoss := says("counts only", "count only a", "count only rows", "lacks some rows of")
 	fail := func(symptom string, x values) {
 		violated("law 15: "+symptom, "the query of %s from %q to %q has the notes %q, and concerns\n     %v", q.Source, q.From, q.To, notes, x)
 	}
