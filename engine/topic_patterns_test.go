@@ -345,14 +345,14 @@ func (s *site) useAgo(tenant string, age time.Duration) {
 	time.Sleep(15 * time.Second)
 }
 
-// awaitLoss waits until the first loss in the status contains a text. It returns the whole message.
-func (s *site) awaitLoss(want string) (text string) {
+// awaitLoss waits until the first loss in the status contains one of some texts. It returns the whole message.
+func (s *site) awaitLoss(want ...string) (text string) {
 	s.t.Helper()
 	observer := Observe("p")
 	testwait.For(s.t, func() error {
 		o, err := observer.Overview(s.t.Context(), s.cluster)
 		s.must(err)
-		if len(o.Losses) == 0 || !strings.Contains(o.Losses[0].String(), want) {
+		if len(o.Losses) == 0 || !slices.ContainsFunc(want, func(part string) bool { return strings.Contains(o.Losses[0].String(), part) }) {
 			return fmt.Errorf("the losses are %v, want %q", o.Losses, want)
 		}
 		text = o.Losses[0].String()
@@ -400,14 +400,19 @@ func TestLateRowsOfAPatternOrATopicCountOnceAfterARewind(t *testing.T) {
 				s.useAgo("a", 0)
 				s.startAll(workers, file)
 				s.useAgo("a", 0)
-				for _, want := range []string{"the results lack 2 rows", "the results lack at most 6 rows"} { // the second rewind rereads only 2 of 4
+				second := []string{"the results lack at most 6 rows"} // that rewind rereads only 2 of 4
+				if workers > 1 {
+					// Each worker has its own count, which the rewind ends if that worker had none of the first rows.
+					second = append(second, "the results lack at most 5 rows", "the results lack 4 rows")
+				}
+				for _, want := range [][]string{{"the results lack 2 rows"}, second} {
 					s.useAgo("a", 0)
 					before := time.Now()
 					time.Sleep(time.Second)
 					s.useAgo(tenant, 9*time.Hour)
 					s.must(RewindDownstream(s.t.Context(), s.options(file, Options{}), before, PauseInfo{}, nil))
 					time.Sleep(30 * time.Second)
-					s.awaitLoss(want)
+					s.awaitLoss(want...)
 				}
 			})
 		})
