@@ -68,7 +68,9 @@ type judge struct {
 // topic is read, and the topic read whole.
 func TestAllPathsGiveTheSameAnswers(t *testing.T) {
 	taken := map[ask.Path]int{}
-	for seed := range testseed.Explore(testseed.Size(1, 4)) {
+	paths := []ask.Path{ask.AllHeld, ask.RangeHeld, byIndex, ask.Filtered, ask.Plain}
+	isUntried := func(path ask.Path) bool { return taken[path] == 0 }
+	try := func(seed uint64) {
 		for _, kind := range []string{openWindows, lastSales, closedWindows, events} {
 			t.Run(fmt.Sprint(seed, " ", kind), func(t *testing.T) {
 				onLog(t, func(f *fixture) {
@@ -79,9 +81,16 @@ func TestAllPathsGiveTheSameAnswers(t *testing.T) {
 			})
 		}
 	}
+	var last uint64
+	for last = range testseed.Explore(testseed.Size(1, 4)) {
+		try(last)
+	}
+	for more := uint64(1); more <= 3 && slices.ContainsFunc(paths, isUntried); more++ { // one seed can miss a rare path
+		try(last + more)
+	}
 	t.Log(taken)
-	for _, path := range []ask.Path{ask.AllHeld, ask.RangeHeld, byIndex, ask.Filtered, ask.Plain} {
-		if taken[path] == 0 {
+	for _, path := range paths {
+		if isUntried(path) {
 			t.Errorf("no query under the tiny limit took the path %q", path)
 		}
 	}
