@@ -133,8 +133,8 @@ func (a audit) highestWatermark(now time.Time) (highest time.Time) {
 			highest = w
 		}
 	}
-	// With on_silence: wait, the reader passes its own rows, up to the writer's watermark.
-	if a.windows != nil && a.waits {
+	// Unless it has on_silence: advance, the reader passes its own rows, up to the writer's watermark.
+	if a.windows != nil && !a.hasClock() {
 		if w := a.windows.highestWatermark(now).Add(time.Microsecond - a.windows.verb.(liveWindow).size); w.After(highest) {
 			highest = w
 		}
