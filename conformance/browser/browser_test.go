@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/conformance/kafka"
 )
 
 // commandTime only ends a command that hangs.
-const commandTime = 8 * time.Minute
+const commandTime = 15 * time.Minute
 
 var (
 	only        = flag.String("browser.files", "*.test.js", "run the browser tests in the files that match this `glob`")
@@ -31,7 +32,26 @@ func TestLintAndFormat(t *testing.T) { run(t, workspace(t), "npm", "run", "lint"
 
 func TestUnits(t *testing.T) { nodeTest(t, workspace(t), "unit/*.test.js") }
 
-func TestPages(t *testing.T) {
+func TestPages(t *testing.T) { nodeTest(t, pageWorkspace(t), *only) }
+
+// TestPagesOnKafka repeats the files that work on any log. Each gets its own broker.
+func TestPagesOnKafka(t *testing.T) {
+	dir := pageWorkspace(t)
+	files, err := filepath.Glob("*.anylog.test.js")
+	check(t, err)
+	for _, file := range files {
+		if wanted, _ := filepath.Match(*only, file); wanted { // TestPages reports a bad pattern
+			t.Run(file, func(t *testing.T) {
+				t.Setenv("KAFKA", kafka.Start(t, kafka.Options{Brokers: 1}).Brokers())
+				nodeTest(t, dir, file)
+			})
+		}
+	}
+}
+
+// pageWorkspace is workspace, and sets the variables that harness.js reads.
+func pageWorkspace(t *testing.T) string {
+	t.Helper()
 	t.Setenv("CHROMIUM", install.Need(t, "chromium"))
 	dir := workspace(t)
 	program, err := install.Millrace()
@@ -42,7 +62,7 @@ func TestPages(t *testing.T) {
 		check(t, err)
 		t.Setenv("SCREENSHOTS", path)
 	}
-	nodeTest(t, dir, *only)
+	return dir
 }
 
 // workspace copies what the tests read from the checkout to where Node finds the installed packages.

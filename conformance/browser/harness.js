@@ -1,4 +1,4 @@
-// Starts Millrace and Chromium for the tests. browser_test.go sets MILLRACE, CHROMIUM and SCREENSHOTS.
+// Starts Millrace and Chromium for the tests. browser_test.go sets MILLRACE, CHROMIUM, SCREENSHOTS and KAFKA.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -13,7 +13,7 @@ import { chromium } from "playwright-core";
 
 /** @import { Browser, Page } from "playwright-core" */
 
-const { MILLRACE = "millrace", CHROMIUM, SCREENSHOTS } = process.env;
+const { MILLRACE = "millrace", CHROMIUM, SCREENSHOTS, KAFKA } = process.env;
 const DEADLINE_MS = 60_000;
 const BROWSER_FLAGS = [
   "--disable-gpu",
@@ -92,6 +92,15 @@ export async function start(args, cwd = directory()) {
     stop,
     signal: (/** @type {NodeJS.Signals} */ name) => child.kill(name),
   };
+}
+
+/**
+ * Returns the flags for a log, which a *.anylog.test.js asks for once: Apache Kafka in TestPagesOnKafka, or else a new
+ * `millrace server`. Kafka serves no console, so such a file opens that of a worker.
+ */
+export async function anyLog() {
+  const address = KAFKA ?? (await (await start(["server", "--data", directory()])).printed(/listening on ([\d.:]+)/));
+  return { brokers: ["--brokers", address], isKafka: KAFKA !== undefined };
 }
 
 /**
