@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors/codec"
+	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	"github.com/millrace/millrace/connectors/registryclient"
 	"github.com/millrace/millrace/console/internal/consoletest"
@@ -46,6 +48,18 @@ func TestRecordsOfRegisteredSchemas(t *testing.T) {
 	f.equal("true", all[4].Value.Decoded.Truncated && strings.HasSuffix(all[4].Value.Decoded.JSON, "é"))
 	f.equal("[1]", times(f.page("t", filter(`string(value.name) == "bob"`))))
 	f.equal("[0]", times(f.page("t", "key="+url.QueryEscape(`{"name":"k"}`))))
+
+	// A key that is an Avro string was compared with its JSON, quotes and escapes included.
+	_, err := clientOf(nil).Register(t.Context(), "named-key", "AVRO", `"string"`)
+	f.must(err)
+	f.topic("named", 1, 0)
+	keys := []string{"k1", `Zoë & "co"`}
+	for i, key := range keys {
+		f.put("named", int64(i), append([]byte{0, 0, 0, 0, 3, byte(2 * len(key))}, key...), nil)
+	}
+	for i, key := range keys {
+		f.equal(fmt.Sprintf("[%d] [%[1]d]", i), times(f.page("named", "key="+url.QueryEscape(key))), times(f.page("named", filter("key == '"+key+"'"))))
+	}
 
 	// A record must not reveal a schema that its reader cannot see.
 	f.SetACL(kmsg.ACLPermissionTypeAllow, "alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "t")

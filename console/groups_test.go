@@ -26,7 +26,7 @@ func (f fixture) committed(group string) (offsets []int64) {
 	return offsets
 }
 
-func (f fixture) preview(group, query string) (plan map[string][]logview.Move) {
+func (f fixture) preview(group, query string) (plan map[string]any) {
 	f.t.Helper()
 	f.Get("/v1/groups/"+group+"/reset?"+query, &plan)
 	return plan
@@ -78,7 +78,7 @@ func TestShareGroup(t *testing.T) {
 	f.commit("audit", "jobs", 4, 5)
 	heartbeat(kmsg.ShareGroupHeartbeatRequest{SubscribedTopicNames: []string{"jobs"}})
 	g := f.group("workers")
-	f.equal("share Stable map[jobs:[0 1]] <nil>", g.Type, g.State, g.Members[0].Assigned, g.Lag)
+	f.equal("share Stable map[jobs:[0 1]] 10", g.Type, g.State, g.Members[0].Assigned, *g.Lag)
 	f.refuses("/v1/groups/workers/reset?to=end", nil, 409, "stop its consumers")
 
 	heartbeat(kmsg.ShareGroupHeartbeatRequest{MemberEpoch: -1})
@@ -124,6 +124,6 @@ func TestAPipelinesSplitsTopicIsNoLag(t *testing.T) {
 	f.commit("spend", "clicks", 3)
 	f.commit("spend", "spend.splits", 0)
 	listed := f.list("/v1/groups").Groups[0]
-	f.equal("true 2 2 1", listed.Pipeline, *listed.Lag, *f.group("spend").Lag, len(f.preview("spend", "to=end")["moves"]))
+	f.equal("true 2 2 1", listed.Pipeline, *listed.Lag, *f.group("spend").Lag, len(f.preview("spend", "to=end")["moves"].([]any)))
 	f.refuses("/v1/groups/spend/reset?to=end&topic=spend.splits", nil, 409, "stores the pipeline's epoch")
 }

@@ -162,6 +162,22 @@ func TestIsolation(t *testing.T) {
 	}
 	committed, _ := f.walk("t", "limit=1")
 	f.equal("[2 0] [3 2 1 0]", committed, times(f.page("t", "isolation=read_uncommitted")))
+
+	// The outcome of a transaction behind an open one cannot be fetched.
+	other := f.client.NewTxnProducer(client.TxnOptions{TransactionalID: "other"})
+	defer other.Close()
+	f.must(other.Init(t.Context()))
+	f.must(other.Append("t", 0, 4, nil, nil))
+	f.must(other.Flush(t.Context()))
+	f.must(other.End(t.Context(), false))
+	f.must(other.AwaitVisible(t.Context()))
+	var outcomes []string
+	for _, r := range f.page("t", "isolation=read_uncommitted&from=start").Records {
+		outcomes = append(outcomes, r.Transaction)
+	}
+	var one search.Record
+	f.Get("/v1/topics/t/partitions/0/records/2", &one)
+	f.equal("[ aborted  open unknown] aborted true", outcomes, one.Transaction, f.page("t", "").OpenTransaction)
 	f.refuses("/v1/topics/t/partitions/0/records/1", nil, 404, "no record at offset 1") // a marker
 }
 

@@ -235,6 +235,8 @@ async function nodeGone(page) {
   const second = await server("--node-listen", "127.0.0.1:0", "--join", first.run("cluster invite").trim());
   await until(() => JSON.parse(first.run("cluster info -o json")).nodes[1]?.state === "up");
   first.run("topic create split -p 2 --replicas 1");
+  first.run("topic create strict -p 1 --replicas 2 -c min.insync.replicas=2");
+  first.run("topic create lax -p 1 --replicas 2 -c min.insync.replicas=1");
   for (const partition of [0, 1]) first.run(`produce split -p ${partition}`, "a record\n");
   await second.stop();
 
@@ -246,10 +248,15 @@ async function nodeGone(page) {
   await inspectVariant(page, "health-node-down");
   await page.goto(`${first.url}/#/cluster`);
   await sees(page, /Node 2 (is down|does not answer)/);
+  await sees(page, second.brokers);
   await inspect(page, "nodes");
   await page.goto(`${first.url}/#/cluster/partitions?q=split`);
   await sees(page, /^(offline|no answer)$/);
   await inspect(page, "partitions");
+  await page.goto(`${first.url}/#/cluster/partitions?q=lax`);
+  await sees(page, "under-replicated");
+  await page.fill("[type=search]", "strict");
+  await sees(page, "refuses acks=all");
 }
 
 /** Sends one CreateTopics request, in place of a process for each topic. @param {string} broker @param {string[]} names */

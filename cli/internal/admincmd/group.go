@@ -69,7 +69,9 @@ func (k groupCommands) describe() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show groups' members, offsets and lag",
-		Args:  term.SomeArgs("a group name"),
+		Long: `Show groups' members, offsets and lag. The lag counts the offsets that are left to read, which
+include transaction markers and aborted records. A partition without a commit counts from its start.`,
+		Args: term.SomeArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
 				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
@@ -129,6 +131,9 @@ func printGroup(c *cobra.Command, g logview.Group) error {
 	for _, p := range g.Partitions {
 		if p.Error != "" {
 			fmt.Fprintf(out, "%s/%d: %s\n", p.Topic, p.Partition, p.Error)
+		}
+		if p.DeletedUnread > 0 {
+			fmt.Fprintf(out, "%s/%d: offsets %d to %d were deleted unread, and are no lag\n", p.Topic, p.Partition, *p.Committed, *p.Start-1)
 		}
 	}
 	return nil

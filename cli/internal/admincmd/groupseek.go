@@ -38,9 +38,12 @@ WHERE is one of
   start, end                the partition's start or end offset
   12345                     an offset, clamped to each partition's range
   2026-01-31T12:00:00Z      the first record at or after that time (RFC 3339)
+  "2026-01-31 12:00"        the same, in UTC
+  @1769860800               the same, in Unix seconds or milliseconds
   -2h30m                    the same, relative to now
 
-Without --topic it applies to every topic for which the group has committed offsets.
+Without --topic it applies to all partitions of every topic in which the group has a committed offset.
+--dry-run also shows how many committed records a consumer would read.
 
 A share group gets every record from the new offsets on, also those that it has finished. A group
 that does not exist is created as a consumer group, or with --share as a share group.
@@ -78,7 +81,7 @@ state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
 	term.OutputFlag(c, &f.output)
 	flags := c.Flags()
-	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time (RFC 3339), or a duration ago")
+	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time, or a duration ago")
 	flags.StringVar(&f.toGroup, "to-group", "", "copy another group's offsets")
 	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
 	flags.BoolVar(&f.share, "share", false, "create the group as a share group if it does not exist")
@@ -91,8 +94,17 @@ state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 
 func (f *seekFlags) print(c *cobra.Command, results []logview.Move) error {
 	rows := [][]string{{"TOPIC", "PARTITION", "PRIOR", "NEW", "ERROR"}}
+	if f.dryRun {
+		rows[0][4] = "RECORDS-TO-READ"
+	}
 	for _, r := range results {
-		rows = append(rows, []string{r.Topic, fmt.Sprint(r.Partition), offsetText(r.Prior), fmt.Sprint(r.New), r.Error})
+		last := r.Error
+		if e := r.Effect; e != nil && (e.Counted || e.Reads == 0) {
+			last = fmt.Sprint(e.Reads)
+		} else if e != nil {
+			last = fmt.Sprint("at most ", e.Reads)
+		}
+		rows = append(rows, []string{r.Topic, fmt.Sprint(r.Partition), offsetText(r.Prior), fmt.Sprint(r.New), last})
 	}
 	return term.PrintList(c.OutOrStdout(), f.output, results, rows)
 }
@@ -118,8 +130,15 @@ func (f *seekFlags) seek(ctx context.Context, t *term.Terminal, conn *client.Con
 			" --to TIME` instead. Otherwise, if it has state, its next run needs "+
 			"--drop-state all to recompute from here, --moved-offsets accept to keep the state, or --moved-offsets undo to go back")
 	}
-	if err != nil || f.dryRun {
+	if err != nil {
 		return moves, err
+	}
+	if f.dryRun {
+		if at := reset.To.Time(); !at.IsZero() {
+			t.Warn("notice", "--to means "+at.Format(time.RFC3339Nano))
+		}
+		v.Measure(ctx, moves)
+		return moves, nil
 	}
 	commit := v.Commit
 	if f.share {

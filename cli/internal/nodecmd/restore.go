@@ -69,7 +69,7 @@ To bring back a deleted topic, restore a drill with --topic, start a server on i
 
 func (r *restoreCommand) run(c *cobra.Command) error {
 	o := r.options
-	at, valid := logview.ParseTime(r.at, time.Now())
+	at, valid := logview.ParseTime(r.at, time.Now(), nil)
 	switch {
 	case r.data == "" || r.tier.Store == nil:
 		return term.Usagef("%s needs --data, an empty directory, and the old cluster's --tier", c.CommandPath())

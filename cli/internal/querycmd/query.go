@@ -98,7 +98,7 @@ func (cmd *command) addFlags(c *cobra.Command) {
 	f.StringArrayVar(&q.Schema, "schema", nil, "correct or add a column, as in 'price: float64'")
 	f.StringVar(&q.Time, "time", "", "the column or expression that gives a row's time (default: the declared or guessed one, or record_time)")
 	f.StringVar(&q.Zone, "zone", "", "the time zone of windows, dates and times without one (default: the pipeline's, or UTC)")
-	f.StringVar(&q.From, "from", "", "the earliest time: RFC 3339, a date, a duration ago such as -1h, or Unix milliseconds")
+	f.StringVar(&q.From, "from", "", "the earliest time: RFC 3339, a date, a duration ago such as -1h, or Unix seconds or milliseconds")
 	f.StringVar(&q.To, "to", "", "the time before which rows must lie, written like --from")
 	f.StringVar(&q.Skew, "skew", "", "how far a row's time and its record's differ at most; lets --from and --to skip records (default: unlimited)")
 	f.StringVar(&q.Match, "match", "", "keep the rows with the values of this JSON object, in each source that has the column")

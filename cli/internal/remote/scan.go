@@ -41,7 +41,7 @@ func (s *Selection) Scan(ctx context.Context, cl *client.Client, topic string, v
 	case s.From == "end":
 		from = ends
 	case notNumber != nil:
-		since, ok := logview.ParseTime(s.From, time.Now())
+		since, ok := logview.ParseTime(s.From, time.Now(), time.UTC)
 		if !ok {
 			return term.Usagef("--from %q: use start, end, an offset, a number of last records such as -10, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", s.From)
 		}

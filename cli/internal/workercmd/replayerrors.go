@@ -77,14 +77,12 @@ func parseSince(text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if at, ok := logview.ParseTime("-"+strings.TrimPrefix(text, "-"), time.Now()); ok {
-		return at, nil
+	for _, form := range []string{text, "-" + text} {
+		if at, ok := logview.ParseTime(form, time.Now(), time.UTC); ok {
+			return at, nil
+		}
 	}
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return at, term.Usagef("--since %q: use a time like 2026-01-31T12:00:00Z, or a duration ago like -24h", text)
-	}
-	return at, nil
+	return time.Time{}, term.Usagef("--since %q: use a time like 2026-01-31T12:00:00Z, or a duration ago like -24h", text)
 }
 
 // replayReport is the command's result as JSON.

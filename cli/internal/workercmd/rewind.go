@@ -92,13 +92,8 @@ func parseRewindTime(text string, now time.Time, zone *time.Location) (time.Time
 	if text == "earliest" || text == "start" { // as group seek calls it
 		return time.Time{}, nil
 	}
-	if at, ok := logview.ParseTime(text, now); ok {
+	if at, ok := logview.ParseTime(text, now, zone); ok {
 		return at, nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly} {
-		if at, err := time.ParseInLocation(layout, text, zone); err == nil {
-			return at, nil
-		}
 	}
 	return time.Time{}, term.Usagef("--to %q: use a time like 2026-01-31T12:00:00Z, a date like 2026-01-31, a duration ago like -24h, or earliest", text)
 }

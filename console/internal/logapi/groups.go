@@ -1,8 +1,10 @@
 package logapi
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/internal/kafka/logview"
@@ -13,7 +15,11 @@ import (
 // ago" cannot come to mean other offsets than the caller saw.
 type plan struct {
 	Moves []logview.Move `json:"moves"`
+	Time  time.Time      `json:"time,omitzero"` // what the target was understood as, if it is a time
 }
+
+// groupName prefers the parameter name, since no URL's path can hold the names "." and "..".
+func groupName(r *api.Request) string { return cmp.Or(r.URL.Query().Get("name"), r.PathValue("group")) }
 
 func listGroups(r *api.Request, v *logview.View) (any, error) {
 	groups := v.Groups(r.Context(), r.URL.Query().Get("topic"))
@@ -21,9 +27,9 @@ func listGroups(r *api.Request, v *logview.View) (any, error) {
 }
 
 func getGroup(r *api.Request, v *logview.View) (any, error) {
-	g, err := v.Group(r.Context(), r.PathValue("group"))
+	g, err := v.Group(r.Context(), groupName(r))
 	if errors.Is(err, logview.ErrNoGroup) {
-		return nil, api.Errorf(http.StatusNotFound, "group %.200s does not exist", r.PathValue("group"))
+		return nil, api.Errorf(http.StatusNotFound, "group %.200s does not exist", groupName(r))
 	}
 	return struct {
 		logview.Group
@@ -37,7 +43,7 @@ func previewReset(r *api.Request, v *logview.View) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reset := logview.Reset{Group: r.PathValue("group"), To: to}
+	reset := logview.Reset{Group: groupName(r), To: to}
 	if params := r.URL.Query(); params.Get("topic") != "" {
 		if reset.Partitions, err = selectPartitions(r, v, params.Get("topic")); err != nil {
 			return nil, err
@@ -49,7 +55,11 @@ func previewReset(r *api.Request, v *logview.View) (any, error) {
 	if err == nil {
 		err = v.Verify(r.Context(), reset.Group, moves) // to refuse now what would be refused later
 	}
-	return plan{moves}, resetError(err)
+	if err != nil {
+		return nil, resetError(err)
+	}
+	v.Measure(r.Context(), moves)
+	return plan{moves, to.Time()}, nil
 }
 
 func applyReset(r *api.Request, v *logview.View) (any, error) {
@@ -57,7 +67,7 @@ func applyReset(r *api.Request, v *logview.View) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	group := r.PathValue("group")
+	group := groupName(r)
 	if err := v.Verify(r.Context(), group, moves); err != nil {
 		return nil, resetError(err)
 	}
@@ -68,7 +78,7 @@ func applyReset(r *api.Request, v *logview.View) (any, error) {
 				failed, len(moves), m.Topic, m.Partition, m.Error)
 		}
 	}
-	return plan{moves}, err
+	return plan{Moves: moves}, err
 }
 
 // decodeMoves reads a plan. A forgotten field must not rewind a group to offset 0.
@@ -78,7 +88,9 @@ func decodeMoves(r *api.Request) ([]logview.Move, error) {
 			Topic      string
 			Partition  *int32
 			Prior, New *int64
+			Effect     *logview.Effect // only for the reader, as is Time
 		}
+		Time time.Time
 	}
 	if err := r.Decode(&body); err != nil {
 		return nil, err

@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/console/internal/search"
 	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/expr"
 )
 
@@ -125,11 +124,11 @@ func selectPartitions(r *api.Request, v *logview.View, topic string) ([]client.T
 }
 
 func getRecord(r *api.Request, v *logview.View) (any, error) {
-	partition, found, err := readRecord(r, v)
+	found, err := readRecord(r, v)
 	if err != nil {
 		return nil, err
 	}
-	return search.Show(r.Context(), search.NewDecoder(r.Registry(), r.PathValue("topic")), partition, found, recordBytes), nil
+	return found.Show(r.Context(), r.Client(), search.NewDecoder(r.Registry(), r.PathValue("topic")), recordBytes), nil
 }
 
 func downloadRecord(r *api.Request, v *logview.View) (any, error) {
@@ -137,7 +136,7 @@ func downloadRecord(r *api.Request, v *logview.View) (any, error) {
 	if part != "key" && part != "value" {
 		return nil, api.Errorf(http.StatusNotFound, "a record has no %.40q: use key or value", part)
 	}
-	_, found, err := readRecord(r, v)
+	found, err := readRecord(r, v)
 	if err != nil {
 		return nil, err
 	}
@@ -151,22 +150,22 @@ func downloadRecord(r *api.Request, v *logview.View) (any, error) {
 	return api.Bytes(data), nil
 }
 
-// readRecord returns the record that the path names, and its partition.
-func readRecord(r *api.Request, v *logview.View) (int32, *record.Record, error) {
+// readRecord returns the record that the path names.
+func readRecord(r *api.Request, v *logview.View) (*search.Found, error) {
 	partition, partitionErr := strconv.ParseUint(r.PathValue("partition"), 10, 31)
 	offset, offsetErr := strconv.ParseUint(r.PathValue("offset"), 10, 63)
 	if partitionErr != nil || offsetErr != nil {
-		return 0, nil, badRequest("the partition and the offset must be whole numbers, 0 or more")
+		return nil, badRequest("the partition and the offset must be whole numbers, 0 or more")
 	}
 	chosen, err := v.Select(r.PathValue("topic"), int32(partition))
 	if err != nil {
-		return 0, nil, err
+		return nil, err
 	}
 	found, err := search.Read(r.Context(), r.Client(), chosen[0], int64(offset))
 	if errors.Is(err, search.ErrNoRecord) {
 		err = api.Errorf(http.StatusNotFound, "%s has no record at offset %d; retention or compaction may have removed it", chosen[0], offset)
 	}
-	return int32(partition), found, readError(r, err)
+	return found, readError(r, err)
 }
 
 func readError(r *api.Request, err error) error {

@@ -31,7 +31,7 @@ func Routes() []api.Route {
 		route(record+"/{part}", reads.limit(downloadRecord)),
 		route("GET /v1/groups", listGroups),
 		route("GET /v1/groups/{group}", getGroup),
-		route("GET /v1/groups/{group}/reset", previewReset),
+		route("GET /v1/groups/{group}/reset", reads.limit(previewReset)),
 		route("POST /v1/groups/{group}/reset", applyReset),
 		route("GET /v1/nodes", listNodes),
 		route("GET /v1/partitions", listPartitions),

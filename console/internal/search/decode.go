@@ -3,6 +3,8 @@ package search
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -63,20 +65,35 @@ func (d *Decoder) decode(ctx context.Context, r record.Record) entry {
 	return e
 }
 
-// hasKey reports whether the key is want. The quotes around a decoded string can be left out.
-func (e *entry) hasKey(want []byte) bool {
-	text := e.key.text
-	if e.key.schema != nil && len(text) == len(want)+2 && text[0] == '"' {
-		text = text[1 : len(text)-1]
+// keyText returns the key as a person would type it: a decoded string has neither quotes nor escapes.
+func (e *entry) keyText() []byte {
+	var s string
+	if e.key.schema != nil && bytes.HasPrefix(e.key.text, []byte(`"`)) && json.Unmarshal(e.key.text, &s) == nil {
+		return []byte(s)
 	}
-	return bytes.Equal(text, want) || bytes.Equal(e.Key, want)
+	return e.key.text
+}
+
+// hasKey reports whether the key is want in any form that a page shows. fromHex is parseHex(want).
+func (e *entry) hasKey(want, fromHex []byte) bool {
+	return bytes.Equal(e.Key, want) || bytes.Equal(e.key.text, want) || bytes.Equal(e.keyText(), want) ||
+		bytes.Equal(e.Key, fromHex) && showsAsHex(e.Key, len(e.Key))
+}
+
+// parseHex ignores spaces, and returns nil unless the rest is hex.
+func parseHex(text []byte) []byte {
+	b, err := hex.AppendDecode(nil, bytes.Join(bytes.Fields(text), nil))
+	if err != nil {
+		return nil
+	}
+	return b
 }
 
 func (d *Decoder) read(ctx context.Context, key bool, data, header []byte) reading {
-	json, schema, err := d.frames.AppendJSONOf(ctx, d.topic, key, nil, data, header)
+	text, schema, err := d.frames.AppendJSONOf(ctx, d.topic, key, nil, data, header)
 	switch {
 	case err == nil:
-		return reading{text: json, schema: schema}
+		return reading{text: text, schema: schema}
 	case errors.Is(err, codec.ErrNotFramed):
 		err = nil
 	}

@@ -26,9 +26,9 @@ type field struct {
 
 // fields are named as in a topic source's record setting. What a record lacks, or has in another
 // format, is null: topics with mixed contents can be searched too. key, value and text are JSON
-// if the record names a schema.
+// if the record names a schema, except for a key that is a string.
 var fields = []field{
-	{column("key", columnar.String), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.key.text, utf8.Valid(r.key.text)) }},
+	{column("key", columnar.String), addKey},
 	{column("key_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.Key, true) }},
 	{column("value", columnar.JSON), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.value.text, json.Valid(r.value.text)) }},
 	{column("text", columnar.String), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.value.text, utf8.Valid(r.value.text)) }},
@@ -131,6 +131,11 @@ func addIf(b *columnar.Buffer, value []byte, valid bool) {
 		return
 	}
 	b.AppendBytes(value)
+}
+
+func addKey(b *columnar.Buffer, _ int32, r *entry) {
+	text := r.keyText()
+	addIf(b, text, utf8.Valid(text))
 }
 
 func addTime(b *columnar.Buffer, _ int32, r *entry) {

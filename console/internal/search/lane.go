@@ -27,7 +27,8 @@ const (
 type lane struct {
 	client.TopicPartition
 	backward bool
-	limit    int // of matches
+	limit    int   // of matches
+	end      int64 // of the partition, at the isolation of the search
 
 	whole, unread span
 	matches       []Record

@@ -31,6 +31,10 @@ type Record struct {
 	Value       *Payload `json:"value"` // nil for a tombstone
 	Headers     []Header `json:"headers"`
 	HeaderCount int      `json:"header_count"` // including those that Headers has no room for
+	// Transaction is aborted, open or unknown, and "" for a committed record or one without a transaction.
+	Transaction string `json:"transaction,omitempty"`
+
+	producerID int64
 }
 
 // Header is a header of a Record.
@@ -48,8 +52,15 @@ type Payload struct {
 	Decoded   *Decoded `json:"decoded,omitempty"` // nil unless it names a schema
 }
 
+// Found is a whole record.
+type Found struct {
+	record.Record
+	partition client.TopicPartition
+	batch     record.Header
+}
+
 // Read returns the record at an offset, committed or not.
-func Read(ctx context.Context, cl *client.Client, tp client.TopicPartition, offset int64) (*record.Record, error) {
+func Read(ctx context.Context, cl *client.Client, tp client.TopicPartition, offset int64) (*Found, error) {
 	fetcher := newFetcher(cl, client.ReadUncommitted)
 	defer fetcher.Close()
 	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
@@ -64,7 +75,8 @@ func Read(ctx context.Context, cl *client.Client, tp client.TopicPartition, offs
 	var records client.Records
 	records.Reset(got)
 	if records.Next() && records.Offset == offset {
-		return &records.Record, nil
+		batch, err := record.ParseHeader(got.Batches[0])
+		return &Found{records.Record, tp, batch}, err
 	}
 	if err := records.Err(); err != nil {
 		return nil, err
@@ -73,9 +85,19 @@ func Read(ctx context.Context, cl *client.Client, tp client.TopicPartition, offs
 }
 
 // Show copies a record. It keeps about limitBytes each of the key, the value and the headers.
-func Show(ctx context.Context, d *Decoder, partition int32, r *record.Record, limitBytes int) Record {
-	e := d.decode(ctx, *r)
-	return e.show(partition, limitBytes)
+func (f *Found) Show(ctx context.Context, cl *client.Client, d *Decoder, limitBytes int) Record {
+	e := d.decode(ctx, f.Record)
+	shown := []Record{e.show(f.partition.Partition, limitBytes).from(f.batch)}
+	_ = markOutcomes(ctx, cl, f.partition.Topic, shown) // the record itself says what is unknown
+	return shown[0]
+}
+
+// from notes the batch of a record that was read uncommitted, for markOutcomes.
+func (r Record) from(batch record.Header) Record {
+	if batch.Transactional() {
+		r.Transaction, r.producerID = unknown, batch.ProducerID
+	}
+	return r
 }
 
 func (r *entry) show(partition int32, limitBytes int) Record {
@@ -94,13 +116,16 @@ func newPayload(b []byte, limitBytes int) *Payload {
 	}
 	n := min(len(b), limitBytes)
 	p := &Payload{Encoding: "text", SizeBytes: len(b), Truncated: n < len(b)}
-	if !utf8.Valid(b) || bytes.ContainsFunc(b[:n], isBinary) {
+	if showsAsHex(b, n) {
 		p.Encoding, p.Data = "hex", hex.EncodeToString(b[:n])
 		return p
 	}
 	p.Data = string(b[:cutText(b, limitBytes)])
 	return p
 }
+
+// showsAsHex reports whether the first n bytes of b cannot be shown as text.
+func showsAsHex(b []byte, n int) bool { return !utf8.Valid(b) || bytes.ContainsFunc(b[:n], isBinary) }
 
 // cutText returns how many bytes of whole characters fit into the limit.
 func cutText(b []byte, limitBytes int) int {

@@ -32,6 +32,7 @@ var errStalled = errors.New("the leader does not answer, or cannot read its disk
 // scan reads lanes in rounds, one window each, until no lane can improve the page.
 type scan struct {
 	Query
+	hexKey   []byte // what Key spells in hex, or nil
 	backward bool
 	lanes    []*lane
 
@@ -208,7 +209,7 @@ func (s *scan) readBatch(ctx context.Context, l *lane, batch []byte, from int64)
 		size := sizeOf(&r) + e.key.grown() + e.value.grown()
 		l.window.count(r.Timestamp, size)
 		s.records, s.bytes = s.records+1, s.bytes+size
-		if s.Key == nil || r.Key != nil && e.hasKey(s.Key) {
+		if s.Key == nil || r.Key != nil && e.hasKey(s.Key, s.hexKey) {
 			s.chunk = append(s.chunk, e)
 		}
 		if len(s.chunk) == chunkRecords || s.Key != nil && s.records%checkRecords == 0 {
@@ -236,7 +237,11 @@ func (s *scan) flush(ctx context.Context, l *lane) {
 			break
 		}
 		if r := &records[i]; r.Offset < l.window.to && s.accepts(l, i, r.Offset) {
-			l.keep(r.show(l.Partition, previewBytes))
+			shown := r.show(l.Partition, previewBytes)
+			if s.Isolation == client.ReadUncommitted {
+				shown = shown.from(*s.reader.Header())
+			}
+			l.keep(shown)
 		}
 	}
 	if s.Filter != nil {

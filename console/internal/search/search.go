@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/log/client"
 )
@@ -33,8 +34,8 @@ type Query struct {
 	// Cursor is the Next of the previous page, or the Newer of a page. It replaces From's offsets.
 	Cursor    string
 	Isolation client.Isolation
-	// Key, unless nil, must equal a record's key or its JSON. All partitions are searched for it, because
-	// producers disagree about how to hash keys.
+	// Key, unless nil, must equal a record's key, its JSON, or the hex of a binary key. All partitions are searched
+	// for it, because producers disagree about how to hash keys.
 	Key     []byte
 	Filter  *Filter // nil accepts all records
 	Decoder *Decoder
@@ -59,12 +60,15 @@ type Page struct {
 	// FilterError describes the first record on which the filter failed. Those do not match.
 	FilterError string   `json:"filter_error,omitempty"`
 	Missing     []string `json:"missing"`
+	// OpenTransaction is set if a search of committed records ends at one. Blocked describes it, if it hides the records of others.
+	OpenTransaction bool   `json:"open_transaction,omitempty"`
+	Blocked         string `json:"blocked,omitempty"`
 }
 
 // Run returns a page. Partitions that cannot be read are named in its Missing.
 func Run(ctx context.Context, cl *client.Client, v *logview.View, q Query) (*Page, error) {
 	topic := q.Partitions[0].Topic
-	s := &scan{Query: q, backward: q.From == nil}
+	s := &scan{Query: q, hexKey: parseHex(q.Key), backward: q.From == nil}
 	if err := s.position(ctx, v); err != nil {
 		return nil, err
 	}
@@ -74,6 +78,9 @@ func Run(ctx context.Context, cl *client.Client, v *logview.View, q Query) (*Pag
 	page := &Page{Limited: s.limited, FilterError: s.filterError, Missing: s.missing()}
 	var taken []int
 	page.Records, taken = s.merge()
+	if err := s.noteTransactions(ctx, cl, page); err != nil {
+		page.Missing = append(page.Missing, err.Error())
+	}
 	next, newer := cursor{}, cursor{}
 	for i, l := range s.lanes {
 		rest := l.rest(taken[i])
@@ -116,8 +123,29 @@ func (s *scan) position(ctx context.Context, v *logview.View) error {
 			whole = span{max(whole.from, b.Target), min(whole.to, b.End)}
 		}
 		s.lanes = append(s.lanes, &lane{TopicPartition: tp, backward: s.backward, limit: s.Limit,
-			whole: whole, unread: whole, step: int64(s.Limit), err: b.Err})
+			whole: whole, unread: whole, end: b.End, step: int64(s.Limit), err: b.Err})
 	}
+	return nil
+}
+
+// noteTransactions tells a page what transactions hide from it, or else which of its records are not committed.
+func (s *scan) noteTransactions(ctx context.Context, cl *client.Client, page *Page) error {
+	if s.Isolation == client.ReadUncommitted {
+		return markOutcomes(ctx, cl, s.Partitions[0].Topic, page.Records)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
+	defer cancel()
+	stable := logrange.Offsets{}
+	for _, l := range s.lanes {
+		if l.err == nil {
+			stable[l.TopicPartition] = l.end
+		}
+	}
+	found, err := logrange.OpenTransactions(ctx, cl, stable, false)
+	if err != nil {
+		return fmt.Errorf("an open transaction may hide records: %w", err)
+	}
+	page.OpenTransaction, page.Blocked = len(found) > 0, logrange.BlockedText(found)
 	return nil
 }
 

@@ -4,6 +4,9 @@
 /** @typedef {Leaf | Leaf[]} Child */
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => unknown)>} Attributes */
 
+/** The embeddings, overrides and isolates of Unicode's bidirectional algorithm. */
+const REORDERING = /[\u202a-\u202e\u2066-\u2069]/g;
+
 /**
  * Returns an HTML element.
  * @template {keyof HTMLElementTagNameMap} Tag
@@ -46,7 +49,7 @@ export function set(el, attributes) {
  */
 export function fill(el, ...children) {
   const present = children.flat().filter((child) => child != null && child !== false);
-  el.replaceChildren(...present.map((child) => (child instanceof Node ? child : String(child))));
+  el.replaceChildren(...present.map((child) => (child instanceof Node ? child : shown(el, String(child)))));
   return el;
 }
 
@@ -55,7 +58,16 @@ export function fill(el, ...children) {
  * @param {Element} el @param {string} text
  */
 export function setText(el, text) {
-  if (el.textContent !== text && !isSelected(el)) el.textContent = text;
+  const next = shown(el, text);
+  if (el.textContent !== next && !isSelected(el)) el.textContent = next;
+}
+
+/**
+ * Spells out the characters that would reorder the rest of a line, as the commands do. Text to edit stays as it is.
+ * @param {Element} el @param {string} text
+ */
+function shown(el, text) {
+  return el.localName === "textarea" ? text : text.replace(REORDERING, (c) => `\\u${c.charCodeAt(0).toString(16)}`);
 }
 
 /**

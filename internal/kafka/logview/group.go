@@ -52,19 +52,22 @@ type Member struct {
 	Assigned   map[string][]int32 `json:"assigned"`
 }
 
-// GroupPartition is a partition that has a committed offset or is assigned to a member.
+// GroupPartition is a partition of a topic in which a group has a committed offset or a member.
 type GroupPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Committed *int64 `json:"committed"` // nil if none
 	Start     *int64 `json:"start"`
 	End       *int64 `json:"end"`
-	Lag       *int64 `json:"lag"` // nil if nothing is committed
-	Metadata  string `json:"metadata,omitempty"`
-	Member    string `json:"member,omitempty"` // "" in a share group, where a partition has many
-	ClientID  string `json:"client_id,omitempty"`
-	Host      string `json:"host,omitempty"`
-	Error     string `json:"error,omitempty"`
+	// Lag counts the offsets that are left to read; without a commit, all of them.
+	Lag *int64 `json:"lag"`
+	// DeletedUnread counts the offsets between the committed one and the start. They are no lag.
+	DeletedUnread int64  `json:"deleted_unread,omitempty"`
+	Metadata      string `json:"metadata,omitempty"`
+	Member        string `json:"member,omitempty"` // "" in a share group, where a partition has many
+	ClientID      string `json:"client_id,omitempty"`
+	Host          string `json:"host,omitempty"`
+	Error         string `json:"error,omitempty"`
 }
 
 // Group fetches a group's members, offsets and lag.
@@ -90,11 +93,11 @@ func (v *View) Group(ctx context.Context, name string) (Group, error) {
 		}
 		parts[tp] = p
 	}
-	order := sortedPartitions(parts)
+	order := wholeTopics(v, name, parts)
 	bounds := v.Bounds(ctx, order, Target{}, client.ReadUncommitted)
 	g.Partitions = []GroupPartition{}
 	for _, tp := range order {
-		g.add(tp, parts[tp], committed[tp], bounds[tp])
+		g.add(tp, parts[tp], committed[tp], bounds[tp], v.holdsEpoch(name, tp.Topic))
 	}
 	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return g, nil
@@ -120,15 +123,18 @@ func (v *View) assigned(g *Group) map[client.TopicPartition]GroupPartition {
 	return parts
 }
 
-func (g *Group) add(tp client.TopicPartition, p GroupPartition, c commit, b Bounds) {
+func (g *Group) add(tp client.TopicPartition, p GroupPartition, c commit, b Bounds, holdsEpoch bool) {
 	p.Topic, p.Partition = tp.Topic, tp.Partition
 	if b.Err != nil {
 		p.Error = b.Err.Error()
 	} else {
 		p.Start, p.End = &b.Start, &b.End
 	}
-	if p.Committed != nil && p.End != nil {
-		p.Lag, g.Lag = new(c.lag(b.End)), cmp.Or(g.Lag, new(int64))
+	if p.Committed != nil && p.Error == "" {
+		p.DeletedUnread = max(b.Start-c.Offset, 0)
+	}
+	if p.Error == "" && (p.Committed != nil || !holdsEpoch) {
+		p.Lag, g.Lag = new(c.lag(b)), cmp.Or(g.Lag, new(int64))
 		*g.Lag += *p.Lag
 	}
 	g.Partitions = append(g.Partitions, p)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -69,19 +70,17 @@ func (v *View) Groups(ctx context.Context, topic string) []GroupLag {
 		v.note("part of %s has no leader, so groups may be missing", topicname.ConsumerOffsets)
 	}
 	committed, read := v.commitsOfAll(ctx, listed), map[client.TopicPartition]bool{}
-	for _, offsets := range committed {
-		for tp := range offsets {
-			if topic == "" || tp.Topic == topic {
-				read[tp] = true
-			} else {
-				delete(offsets, tp)
-			}
+	for group, offsets := range committed {
+		maps.DeleteFunc(offsets, func(tp client.TopicPartition, _ commit) bool { return topic != "" && tp.Topic != topic })
+		for _, tp := range wholeTopics(v, group, offsets) {
+			c := offsets[tp] // the zero commit is before the start
+			offsets[tp], read[tp] = c, true
 		}
 	}
-	ends := v.listOffsets(ctx, sortedPartitions(read), latest, client.ReadUncommitted)
+	bounds := v.Bounds(ctx, sortedPartitions(read), Target{}, client.ReadUncommitted)
 	groups := []GroupLag{}
 	for _, g := range listed {
-		if topics, lag := committed[g.Group].lag(ends); topic == "" || len(topics) > 0 {
+		if topics, lag := committed[g.Group].lag(bounds); topic == "" || len(topics) > 0 {
 			groups = append(groups, GroupLag{g, v.IsPipeline(g.Group), topics, lag})
 		}
 	}
@@ -95,7 +94,29 @@ func (v *View) IsPipeline(group string) bool {
 }
 
 func (v *View) hidden(group, topic string) bool {
-	return v.opts.HideSplits && (topic == group+topicname.SplitsSuffix || topic == group+topicname.ShardsSuffix) && v.IsPipeline(group)
+	return v.opts.HideSplits && v.holdsEpoch(group, topic)
+}
+
+// holdsEpoch reports whether a topic is one in which a pipeline commits offsets, but which is not its input.
+func (v *View) holdsEpoch(group, topic string) bool {
+	return (topic == group+topicname.SplitsSuffix || topic == group+topicname.ShardsSuffix) && v.IsPipeline(group)
+}
+
+// wholeTopics returns some partitions of a group, and the others of their topics, in order. A consumer reads those too.
+func wholeTopics[V any](v *View, group string, some map[client.TopicPartition]V) []client.TopicPartition {
+	all, topics := map[client.TopicPartition]bool{}, map[string]bool{}
+	for tp := range some {
+		all[tp], topics[tp.Topic] = true, true
+	}
+	for topic := range topics {
+		if v.topics[topic] == nil || v.holdsEpoch(group, topic) {
+			continue
+		}
+		for _, tp := range v.partitionsOf(topic) {
+			all[tp] = true
+		}
+	}
+	return sortedPartitions(all)
 }
 
 // commits holds a group's committed offsets.
@@ -107,20 +128,21 @@ type commit struct {
 	unfinished *int64 // a share group's lag, if the broker reports it
 }
 
-func (c commit) lag(end int64) int64 {
+func (c commit) lag(b Bounds) int64 {
+	left := b.End - b.clamp(c.Offset)
 	if c.unfinished != nil {
-		return *c.unfinished
+		return min(*c.unfinished, left)
 	}
-	return max(end-c.Offset, 0)
+	return left
 }
 
-func (c commits) lag(ends map[client.TopicPartition]listedOffset) (topics []string, lag *int64) {
+func (c commits) lag(bounds map[client.TopicPartition]Bounds) (topics []string, lag *int64) {
 	topics = []string{}
 	sum, known := int64(0), len(c) > 0
 	for _, tp := range sortedPartitions(c) {
 		topics = append(topics, tp.Topic)
-		sum += c[tp].lag(ends[tp].offset)
-		known = known && c[tp].err == nil && ends[tp].err == nil
+		sum += c[tp].lag(bounds[tp])
+		known = known && c[tp].err == nil && bounds[tp].Err == nil
 	}
 	if known {
 		lag = &sum

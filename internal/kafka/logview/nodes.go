@@ -56,7 +56,8 @@ type Node struct {
 // Cluster describes the nodes, including those that are down.
 func (v *View) Cluster(ctx context.Context) Cluster {
 	var c Cluster
-	if s, err := v.status(ctx); s != nil {
+	s, brokers, err := v.status(ctx)
+	if s != nil {
 		c = fromStatus(s)
 	} else {
 		if err != nil {
@@ -68,6 +69,9 @@ func (v *View) Cluster(ctx context.Context) Cluster {
 		c.ID = *v.meta.ClusterID
 	}
 	for _, b := range v.meta.Brokers {
+		brokers = append(brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
+	}
+	for _, b := range brokers {
 		if i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID == b.NodeID }); i >= 0 && b.Port > 0 {
 			c.Nodes[i].Address = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		}
@@ -75,18 +79,21 @@ func (v *View) Cluster(ctx context.Context) Cluster {
 	return c
 }
 
-// status returns nil and no error if the brokers are not Millrace nodes.
-func (v *View) status(ctx context.Context) (*clusterapi.Status, error) {
+// status returns no status and no error if the brokers are not Millrace nodes. Unlike those of the metadata, its
+// brokers include the ones that are down (KIP-1073).
+func (v *View) status(ctx context.Context) (*clusterapi.Status, []kmsg.DescribeClusterResponseBroker, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
 	clusterapi.Put(&req.UnknownTags, clusterapi.StatusRequest{})
 	resp, err := req.RequestWith(ctx, timed{v.cluster, 2 * v.opts.Timeout}) // the node waits for its peers in turn
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := codeError(resp.ErrorCode, describeCluster); err != nil {
-		return nil, err
+		return nil, resp.Brokers, err
 	}
-	return clusterapi.Get[clusterapi.Status](&resp.UnknownTags)
+	s, err := clusterapi.Get[clusterapi.Status](&resp.UnknownTags)
+	return s, resp.Brokers, err
 }
 
 func fromStatus(s *clusterapi.Status) Cluster {

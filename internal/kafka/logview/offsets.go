@@ -6,13 +6,11 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/text/duration"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -41,7 +39,7 @@ const (
 	toTime
 )
 
-// ParseTarget parses start, end, an offset, an RFC 3339 time, or a duration before now.
+// ParseTarget parses start, end, an offset, or what ParseTime does, in UTC. Unix time needs its @.
 func ParseTarget(s string, now time.Time) (Target, error) {
 	switch s {
 	case "start":
@@ -52,20 +50,18 @@ func ParseTarget(s string, now time.Time) (Target, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && n >= 0 {
 		return Target{toOffset, n}, nil
 	}
-	if t, ok := ParseTime(s, now); ok {
+	if t, ok := ParseTime(s, now, time.UTC); ok {
 		return Target{toTime, max(t.UnixMilli(), 0)}, nil
 	}
-	return Target{}, errors.New("use start, end, an offset, a time like 2026-01-31T12:00:00Z, or a duration ago like -2h")
+	return Target{}, errors.New("use start, end, an offset, a time like 2026-01-31T12:00:00Z or @1769860800, or a duration ago like -2h")
 }
 
-// ParseTime parses an RFC 3339 time, or a duration before now such as -1h30m.
-func ParseTime(s string, now time.Time) (time.Time, bool) {
-	if ago, relative := strings.CutPrefix(s, "-"); relative {
-		d, err := duration.Parse(ago)
-		return now.Add(-d), err == nil
+// Time returns the time of the target in UTC, or zero if it is no time.
+func (t Target) Time() time.Time {
+	if t.kind != toTime {
+		return time.Time{}
 	}
-	t, err := time.Parse(time.RFC3339, s)
-	return t, err == nil
+	return time.UnixMilli(t.value).UTC()
 }
 
 // Bounds holds the offsets of a partition, or the reason why they are unknown.
@@ -75,6 +71,8 @@ type Bounds struct {
 	End    int64 // the high watermark, or the last stable offset under client.ReadCommitted
 	Err    error
 }
+
+func (b Bounds) clamp(offset int64) int64 { return min(max(offset, b.Start), b.End) }
 
 // Bounds looks up the start, the end and a target in each partition.
 func (v *View) Bounds(ctx context.Context, partitions []client.TopicPartition, to Target, level client.Isolation) map[client.TopicPartition]Bounds {
@@ -93,7 +91,7 @@ func (v *View) Bounds(ctx context.Context, partitions []client.TopicPartition, t
 		case to.kind == toTime:
 			b.Target = timed[tp].offset
 		}
-		b.Target = min(max(b.Target, b.Start), b.End)
+		b.Target = b.clamp(b.Target)
 		all[tp] = b
 	}
 	return all

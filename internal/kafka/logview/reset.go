@@ -27,7 +27,7 @@ var (
 // those. If a person looked at them in between, call Verify first.
 type Reset struct {
 	Group string
-	// Partitions are those to move; by default all that have a committed offset.
+	// Partitions are those to move; by default all of each topic in which the group has a committed offset.
 	Partitions []client.TopicPartition
 	To         Target
 	// CopyOf, if set, names a group whose offsets apply in place of To.
@@ -38,11 +38,12 @@ type Reset struct {
 
 // Move is the change of one partition's committed offset.
 type Move struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Prior     *int64 `json:"prior"` // nil if none
-	New       int64  `json:"new"`
-	Error     string `json:"error,omitempty"` // set by Commit
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Prior     *int64  `json:"prior"` // nil if none
+	New       int64   `json:"new"`
+	Error     string  `json:"error,omitempty"`  // set by Commit
+	Effect    *Effect `json:"effect,omitempty"` // set by Measure
 
 	copied *client.Committed // has the leader epoch and metadata to keep
 }
@@ -71,7 +72,7 @@ func (v *View) Plan(ctx context.Context, r Reset) ([]Move, error) {
 	case len(r.Partitions) > 0:
 		wanted, err = v.findOffsets(ctx, r.To, r.Partitions)
 	case len(prior) > 0:
-		wanted, err = v.findOffsets(ctx, r.To, sortedPartitions(prior))
+		wanted, err = v.findOffsets(ctx, r.To, wholeTopics(v, r.Group, prior))
 	default:
 		err = explain(ErrNoOffsets, "group %s has no committed offsets", r.Group)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -41,6 +42,8 @@ type Partition struct {
 	ISR       []int32 `json:"isr"`
 	Start     *int64  `json:"start"`
 	End       *int64  `json:"end"`
+	// UnderMinISR is set if it refuses writes with acks=all. That is known only to a user who may read its settings.
+	UnderMinISR bool `json:"under_min_isr,omitempty"`
 	Size
 	Error string `json:"error,omitempty"`
 }
@@ -88,11 +91,12 @@ func (v *View) Partitions(ctx context.Context) []Partition {
 		all = append(all, v.partitionsOf(name)...)
 	}
 	bounds, sizes := v.Bounds(ctx, all, Target{}, client.ReadUncommitted), v.Sizes(ctx)
-	partitions := make([]Partition, len(all))
+	partitions, minISR := make([]Partition, len(all)), v.minISR(ctx)
 	for i, tp := range all {
 		m := &v.topics[tp.Topic].Partitions[tp.Partition]
 		p := Partition{Topic: tp.Topic, Partition: tp.Partition, State: partitionState(m), Leader: m.Leader,
 			Replicas: append([]int32{}, m.Replicas...), ISR: append([]int32{}, m.ISR...), Size: sizes[tp]}
+		p.UnderMinISR = p.State == underReplicated && len(p.ISR) < minISR[tp.Topic]
 		if b := bounds[tp]; b.Err != nil {
 			p.Error = b.Err.Error()
 		} else {
@@ -142,6 +146,35 @@ func (v *View) Settings(ctx context.Context, topic string) ([]Setting, error) {
 	}
 	slices.SortFunc(settings, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
 	return settings, nil
+}
+
+// minISR returns min.insync.replicas of the topics that have an under-replicated partition.
+func (v *View) minISR(ctx context.Context) map[string]int {
+	const setting = "min.insync.replicas"
+	req, found := kmsg.NewPtrDescribeConfigsRequest(), map[string]int{}
+	for name, t := range v.topics {
+		short := slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return partitionState(&p) == underReplicated })
+		// A node waives the setting for its own topics until they have three replicas.
+		if short && (!t.IsInternal || len(t.Partitions[0].Replicas) >= 3) {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{setting}})
+		}
+	}
+	if len(req.Resources) == 0 {
+		return nil
+	}
+	resp, err := req.RequestWith(ctx, v.anyNode())
+	if err != nil {
+		v.note("it is unknown which partitions refuse acks=all (%v)", err)
+		return nil
+	}
+	for _, r := range resp.Resources {
+		for _, c := range r.Configs {
+			if c.Name == setting && c.Value != nil {
+				found[r.ResourceName], _ = strconv.Atoi(*c.Value)
+			}
+		}
+	}
+	return found
 }
 
 func (v *View) whyAbsent(topic string) error {

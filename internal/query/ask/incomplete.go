@@ -2,12 +2,14 @@ package ask
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/log/client"
@@ -46,6 +48,15 @@ func (p *Plan) noteSinkLosses() {
 			p.notef(incomplete+"%s %s only rows since %s, because %s%s", what, counts, question.TimeText(time.UnixMicro(*l.Since)), l.Cause, kept)
 		}
 	}
+}
+
+// noteOpenTransactions names a transaction that hides the rows of others. A sink nearly always has a short one.
+func (p *Plan) noteOpenTransactions(ctx context.Context) error {
+	open, err := logrange.OpenTransactions(ctx, p.topic.client, p.topic.ends, p.sink() != nil)
+	if text := logrange.BlockedText(open); text != "" {
+		p.notef(incomplete+"%s", text)
+	}
+	return err
 }
 
 // noteGuessedTime names the time of a sink's rows, if the answer depends on it and the pipeline does not show it.

@@ -3,7 +3,9 @@ package ask_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/log/client"
@@ -45,4 +47,35 @@ func TestTrimIsJudgedByTheFirstRecordLeft(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A count behind an open transaction lacked rows without a note. The pipeline's own epoch hides none, however long.
+func TestOpenTransactionIsNoted(t *testing.T) {
+	onLog(t, func(f *fixture) {
+		f.addTable("t")
+		f.commit("t", "a=1")
+		f.write("t", "a=2")
+		expect := func(when string, noted bool) {
+			t.Helper()
+			for _, source := range []string{"t", "p:t"} {
+				a := f.ask(ask.Query{Source: source})
+				if a.err != nil || strings.Contains(a.String(), "incomplete: an open transaction hides") != noted {
+					t.Errorf("%s, %s gives %v", when, source, a)
+				}
+			}
+		}
+		time.Sleep(10 * time.Second)
+		expect("in a long epoch", false)
+		f.end(true)
+
+		f.write("t", "a=3")
+		first := f.writer
+		f.writer = f.client.NewTxnProducer(client.TxnOptions{TransactionalID: "p/1"})
+		defer first.Close()
+		f.must(f.writer.Init(f.Context()))
+		f.commit("t", "a=4")
+		expect("while the epochs of two workers overlap", false)
+		time.Sleep(10 * time.Second)
+		expect("once one of them hangs", true)
+	})
 }

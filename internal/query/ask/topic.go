@@ -135,6 +135,9 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	if err := p.findBounds(ctx, logrange.PartitionsOf(topics)); err != nil {
 		return err
 	}
+	if err := p.noteOpenTransactions(ctx); err != nil {
+		return err
+	}
 	t.from = t.starts
 	if err := p.seek(ctx); err != nil {
 		return err

@@ -162,29 +162,17 @@ func (q Query) Parse(now time.Time) (s Settings, err error) {
 // TimeText formats a time as from and to accept it.
 func TimeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Unix milliseconds from April 1970 to the year 9999. A smaller number is a year, a date or seconds.
-const leastMs, mostMs = 1e10, 253402300799999
-
 func parseTime(param, text string, now time.Time, zone *time.Location) (time.Time, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return time.Time{}, nil
 	}
-	if t, ok := logview.ParseTime(text, now.Truncate(time.Millisecond)); ok {
+	if t, ok := logview.ParseTime(text, now.Truncate(time.Millisecond), zone); ok {
 		return t, nil
-	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && (ms == 0 || ms >= leastMs && ms <= mostMs) {
-		return time.UnixMilli(ms), nil
-	}
-	for _, layout := range []string{time.DateOnly, "2006-01-02T15:04", "2006-01-02T15:04:05"} {
-		if local, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
-			clock := calendar.NewClock(zone)
-			return time.UnixMicro(clock.Instant(local.UnixMicro())), nil
-		}
 	}
 	if _, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "+", 1)); err == nil {
 		return time.Time{}, Invalid(param, "%q lacks the + of its offset; in a URL, write it as %%2B", text)
 	}
-	return time.Time{}, Invalid(param, "%q is not a time; write 2026-01-31T12:00:00Z, 2026-01-31, a duration ago such as -1h, or Unix milliseconds", text)
+	return time.Time{}, Invalid(param, "%q is not a time; write 2026-01-31T12:00:00Z, 2026-01-31, a duration ago such as -1h, or Unix seconds or milliseconds", text)
 }
 
 func parseTypes(texts []string) (columns []columnar.Column, _ error) {

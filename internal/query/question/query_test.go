@@ -30,7 +30,7 @@ func TestCheck(t *testing.T) {
 		"where=true&where=false":                            "where: it is given twice",
 		"having=true":                                       "having: it filters groups",
 		"window=soon":                                       "window: ",
-		"from=1767225600":                                   "is not a time",
+		"from=20260131":                                     "is not a time",
 		"from=2026-01-02&to=2026-01-01&zone=Asia/Tokyo":     "2025-12-31T15:00:00Z is before",
 		"time=city":                                         "string, not a time",
 		"order=user":                                        "have no order",

@@ -20,6 +20,8 @@ const TONES = {
   offline: "bad",
 };
 
+const NO_ACKS = "refuses acks=all";
+
 /** @type {Column} */
 const STATE = { title: "Status", value: (x) => x.state, cell: (x) => badge(x.state, TONES[x.state] ?? "info") };
 
@@ -31,7 +33,7 @@ export const partitionColumns = [
     link: (p) => href(["topics", p.topic], { partition: p.partition }),
     grow: true,
   },
-  { ...STATE, cell: (p) => (p.error && p.state === "online" ? badge("no answer", "warn") : STATE.cell?.(p)) },
+  { title: "Status", value: (p) => (p.under_min_isr ? `${p.state}, ${NO_ACKS}` : p.state), cell: partitionState },
   { title: "Leader", value: (p) => (p.leader < 0 ? null : p.leader) },
   { title: "Replicas", value: (p) => p.replicas.join(", ") },
   { title: "In sync", value: (p) => p.isr.join(", ") || null },
@@ -115,7 +117,9 @@ export function partitionsPage(page) {
   });
   // Those in trouble come first, and the brokers' own last.
   const rank = (/** @type {any} */ p) =>
-    2 * ["offline", "under-replicated", "online"].indexOf(p.state) + Number(p.topic.startsWith("__"));
+    4 * ["offline", "under-replicated", "online"].indexOf(p.state) +
+    (p.under_min_isr ? 0 : 2) +
+    Number(p.topic.startsWith("__"));
   show(page, "Partitions", table.el, (data) => table.update([...data.partitions].sort((a, b) => rank(a) - rank(b))));
 }
 
@@ -175,6 +179,12 @@ function show(page, tab, content, update) {
     ]),
   );
   fill(page.root, header({ title: "Cluster" }), links, live(page, url([tab.toLowerCase()]), content, update));
+}
+
+/** @param {any} p */
+function partitionState(p) {
+  if (p.under_min_isr) return badge(NO_ACKS, "bad");
+  return p.error && p.state === "online" ? badge("no answer", "warn") : STATE.cell?.(p);
 }
 
 /** @param {number} count @param {{partitions: number, stale?: boolean}} cluster @param {string} state */

@@ -5,12 +5,12 @@ import { href } from "../../lib/router.js";
 import { Chart } from "../../ui/chart.js";
 import { badge, button, empty, Figures, header, notice, section } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { live } from "./live.js";
+import { groupURL, live, sentences, sum } from "./live.js";
 import { openReset } from "./reset.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Column } from "../../ui/table.js" */
-/** @typedef {{topic: string, partition: number, lag: number | null, error?: string}} GroupPartition */
+/** @typedef {{topic: string, partition: number, lag: number | null, deleted_unread?: number, error?: string}} GroupPartition */
 /** @typedef {{group: string, type: string, state: string, pipeline: boolean, members: unknown[], partitions: GroupPartition[]}} Group */
 
 const HISTORY_MS = 10 * 60_000;
@@ -59,6 +59,7 @@ export function groupPage(page) {
   let group;
   const badges = h("span", { class: "tagged" });
   const outcome = h("div");
+  const losses = h("div");
   const done = (/** @type {number} */ n) =>
     fill(outcome, notice("ok", `The offsets of ${plural(n, "partition")} were reset.`));
   const reset = set(
@@ -94,18 +95,19 @@ export function groupPage(page) {
     group = data;
     reset.hidden = group.partitions.length === 0;
     patch(badges, stateBadge(group), group.pipeline && badge("pipeline"));
+    patch(losses, deletedUnread(group.partitions));
     figures.update(group);
     chart.update(history(group.partitions, Date.now()));
     offsets.update(group.partitions);
     members.update(group.members);
   }
-  const lag = section("Lag in records", h("div", { class: "card" }, chart.el));
-  const content = [figures.el, lag, section("Offsets", offsetsBox), section("Members", members.el)];
+  const lag = section("Lag in offsets", h("div", { class: "card" }, chart.el));
+  const content = [losses, figures.el, lag, section("Offsets", offsetsBox), section("Members", members.el)];
   fill(
     page.root,
     header({ title: page.params.group, crumbs: [["Groups", href(["groups"])]], badges, actions: reset }),
     outcome,
-    live(page, url(["groups", page.params.group]), content, update, 1000),
+    live(page, groupURL(page.params.group), content, update, 1000),
   );
 }
 
@@ -151,6 +153,15 @@ function lagHistory() {
   };
 }
 
+/** @param {GroupPartition[]} partitions */
+function deletedUnread(partitions) {
+  const hit = partitions.filter((p) => p.deleted_unread);
+  if (!hit.length) return null;
+  const where = hit.length === 1 ? `${hit[0].topic}/${hit[0].partition}` : plural(hit.length, "partition");
+  const offsets = plural(sum(hit.map((p) => p.deleted_unread)), "offset");
+  return sentences("warn", [`the group has missed ${offsets} of ${where}: deleted unread, and not counted as lag`]);
+}
+
 /** @param {any} g */
 function totalLag(g) {
   const partial = g.lag !== null && g.partitions.some((/** @type {GroupPartition} */ p) => p.error);
@@ -181,7 +192,9 @@ function protocol(g) {
 function nextRecordLink(p) {
   const next = href(["topics", p.topic], { partition: p.partition, from: p.committed?.toString() });
   const link = h("a", { href: next, title: "Show the records that the group reads next" }, `${p.topic}/${p.partition}`);
-  return h("span", { class: "tagged" }, link, p.error && set(badge("unavailable", "warn"), { title: p.error }));
+  const unavailable = p.error && set(badge("unavailable", "warn"), { title: p.error });
+  const deleted = p.deleted_unread && badge(`${integer(p.deleted_unread)} deleted unread`, "warn");
+  return h("span", { class: "tagged" }, link, unavailable, deleted);
 }
 
 /** @param {{assigned: Record<string, number[]>}} member */

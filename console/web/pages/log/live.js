@@ -1,6 +1,6 @@
 // What the log's pages share: they refresh themselves, and say what a node that is gone has left out.
 
-import { poll } from "../../lib/api.js";
+import { poll, url } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
 import { failure, notice } from "../../ui/parts.js";
 
@@ -27,6 +27,16 @@ export function live(page, address, content, update, everyMs = 5000) {
   }
   poll(address, page.signal, onData, { everyMs, onError });
   return [warnings, body];
+}
+
+/**
+ * Returns the address of a group's resource. A browser would resolve the names "." and ".." in a path.
+ * @param {string} name @param {string[]} [below] @param {import("../../lib/address.js").Query} [query]
+ */
+export function groupURL(name, below = [], query = {}) {
+  return /^\.\.?$/.test(name)
+    ? url(["groups", "-", ...below], { ...query, name })
+    : url(["groups", name, ...below], query);
 }
 
 /** Returns the server's messages in one notice, if there are any. @param {"warn" | "bad"} tone @param {string[]} messages */

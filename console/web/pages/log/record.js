@@ -18,6 +18,7 @@ import { badge, failure } from "../../ui/parts.js";
  * @property {Payload | null} value
  * @property {{key: Payload | null, value: Payload | null}[]} headers
  * @property {number} header_count
+ * @property {"aborted" | "open" | "unknown"} [transaction] absent if the record is committed, or has no transaction
  */
 
 const MAX_DUMP_BYTES = 16 << 10;
@@ -25,36 +26,49 @@ const MAX_DUMP_BYTES = 16 << 10;
 /** @type {Record<string, string>} */
 const SCHEMA_TYPES = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON" };
 
+const OUTCOMES = /** @type {const} */ ({
+  aborted: ["aborted", "bad"],
+  open: ["open transaction", "warn"],
+  unknown: ["outcome unknown", "warn"],
+});
+
 /** @type {import("../../ui/table.js").Column<LogRecord>[]} */
 export const recordColumns = [
-  { title: "Time (UTC)", text: timeOf, optional: true },
-  { title: "Partition", text: (r) => String(r.partition), numeric: true, optional: true },
+  { title: "Time (UTC)", text: timeOf },
+  { title: "Partition", text: (r) => String(r.partition), numeric: true },
   { title: "Offset", text: (r) => integer(r.offset), numeric: true },
-  { title: "Key", cell: (r) => inline(r.key, 32), optional: true },
-  { title: "Value", cell: (r) => (r.value ? inline(r.value, 300) : badge("tombstone")), grow: true },
+  { title: "Key", cell: (r) => inline(r.key, 300) },
+  { title: "Value", cell: valueCell, grow: true },
   { title: "Size", text: (r) => bytes(r.value?.size_bytes), numeric: true, optional: true },
 ];
 
 /**
  * Shows a record. A search returns only the beginning of a large one, so that is read again.
  * @param {string} topic @param {LogRecord} record @param {AbortSignal} signal
+ * @param {string} isolation of the search that has found it
  */
-export function recordDetail(topic, record, signal) {
-  const el = h("div", { class: "stack record" }, describe(topic, record));
+export function recordDetail(topic, record, signal, isolation) {
+  const el = h("div", { class: "stack record" }, describe(topic, record, isolation));
   const payloads = [record.key, record.value, ...record.headers.flatMap(({ key, value }) => [key, value])];
   if (payloads.some((p) => p?.truncated || p?.decoded?.truncated) || record.headers.length < record.header_count) {
     get(address(topic, record), signal).then(
-      (longer) => fill(el, describe(topic, longer)),
+      (longer) => fill(el, describe(topic, longer, isolation)),
       (error) => signal.aborted || el.prepend(failure(error)),
     );
   }
   return el;
 }
 
-/** @param {string} topic @param {LogRecord} record */
-function describe(topic, record) {
+/** @param {LogRecord} record */
+function valueCell({ value, transaction }) {
+  const outcome = transaction ? [badge(OUTCOMES[transaction][0], OUTCOMES[transaction][1]), " "] : [];
+  return [...outcome, ...[value ? inline(value, 300) : badge("tombstone")].flat()];
+}
+
+/** @param {string} topic @param {LogRecord} record @param {string} isolation */
+function describe(topic, record, isolation) {
   const { partition, offset } = record;
-  const here = href(["topics", topic], { partition, from: String(offset) });
+  const here = href(["topics", topic], { partition, from: String(offset), isolation });
   const place = h(
     "a",
     { href: here, title: "Read the partition from here" },

@@ -1,28 +1,29 @@
-import { get, send, url } from "../../lib/api.js";
+import { get, send } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
-import { integer, plural } from "../../lib/format.js";
+import { integer, NONE, plural, time } from "../../lib/format.js";
 import { openDialog } from "../../ui/dialog.js";
 import { field, select } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { difference, sentences, sum } from "./live.js";
+import { groupURL, sentences, sum } from "./live.js";
 import { targetFields } from "./target.js";
 
 /** @import { Numeric } from "../../lib/json.js" */
-/** @typedef {{topic: string, partition: number, prior: Numeric | null, new: Numeric}} Move */
+/** @typedef {{reads: Numeric, rereads: Numeric, skips: Numeric, counted: boolean}} Effect */
+/** @typedef {{topic: string, partition: number, prior: Numeric | null, new: Numeric, effect?: Effect}} Move */
+/** @typedef {{moves: Move[], time?: string}} Plan */
 
 const PIPELINE_WARNING =
   "These are a pipeline's positions: its next run skips records or reads them again. After a rewind, a pipeline " +
   "with state refuses to start without --drop-state or --moved-offsets";
 const SHARE_WARNING =
-  "A share group gets every record from the new offsets on, also those that it has finished out of order, which the " +
-  "preview does not count";
+  "A share group gets every record from the new offsets on, also those that it has finished out of order";
 
 /** @type {import("../../ui/table.js").Column<Move>[]} */
 const COLUMNS = [
   { title: "Partition", text: (m) => `${m.topic}/${m.partition}`, grow: true },
   { title: "Before", text: (m) => integer(m.prior), numeric: true },
   { title: "After", text: (m) => integer(m.new), numeric: true },
-  { title: "Effect", text: effect, numeric: true, optional: true },
+  { title: "To read", text: toRead, numeric: true },
 ];
 
 /**
@@ -31,7 +32,6 @@ const COLUMNS = [
  * @param {import("./groups.js").Group} group @param {(partitions: number) => void} onDone
  */
 export function openReset(group, onDone) {
-  const path = ["groups", group.group, "reset"];
   const target = targetFields(
     "Move to",
     [
@@ -41,15 +41,15 @@ export function openReset(group, onDone) {
     "start",
   );
   const scope = scopeFields(group.partitions);
-  const address = () => url(path, { to: target.value(), ...scope.value() });
+  const address = () => groupURL(group.group, ["reset"], { to: target.value(), ...scope.value() });
   const preview = h("div", { class: "stack preview", "aria-live": "polite" });
   /** @type {Move[] | undefined} */
   let moves;
 
-  /** @param {Move[]} [planned] */
-  function show(planned) {
-    moves = planned;
-    fill(preview, moves && describe(moves));
+  /** @param {Plan} [plan] */
+  function show(plan) {
+    moves = plan?.moves;
+    fill(preview, plan && describe(plan));
     fill(dialog.submit, moves ? `Reset ${plural(moves.length, "partition")}` : "Preview");
     set(dialog.submit, { class: moves ? "danger solid" : "primary" });
     // Pressing Enter twice must not apply a reset unseen.
@@ -57,12 +57,12 @@ export function openReset(group, onDone) {
   }
   async function onSubmit() {
     if (moves) {
-      const applied = await send("POST", url(path), { moves }).finally(show);
+      const applied = await send("POST", groupURL(group.group, ["reset"]), { moves }).finally(show);
       return onDone(applied.moves.length);
     }
     const asked = address();
     const plan = await get(asked);
-    if (asked === address()) show(plan.moves);
+    if (asked === address()) show(plan);
     return false;
   }
   const form = h("div", { class: "toolbar", oninput: () => show() }, target.fields, scope.fields);
@@ -98,22 +98,34 @@ function warning({ members, pipeline, type }) {
   ]);
 }
 
-/** @param {Move[]} moves */
-function describe(moves) {
+/** @param {Plan} plan */
+function describe({ moves, time: at }) {
   const table = new Table({ label: "Preview", columns: COLUMNS, key: (m) => `${m.topic}/${m.partition}` });
   table.update(moves);
-  const changes = moves.map((m) => difference(m.new, m.prior) ?? 0n);
-  const reread = sum(changes.filter((n) => n < 0).map((n) => -n));
-  const skipped = sum(changes.filter((n) => n > 0));
-  const effects = [reread && `reread ${plural(reread, "record")}`, skipped && `skip ${plural(skipped, "record")}`];
-  const text = effects.filter(Boolean).join(" and ") || "neither reread nor skip records";
-  return [table.el, h("p", null, "The group would ", h("b", null, text), ". Nothing has changed yet.")];
+  /** @param {"reads" | "rereads" | "skips"} name */
+  function records(name) {
+    const total = sum(moves.map((m) => m.effect?.[name] ?? null));
+    if (total === null) return "an unknown number of records";
+    const exact = moves.every(({ effect }) => effect?.counted || effect?.[name] === 0);
+    return total > 0 && `${exact ? "" : "at most "}${plural(total, "record")}`;
+  }
+  const [reads, rereads, skips] = [records("reads"), records("rereads"), records("skips")];
+  const changes = [rereads && `reread ${rereads}`, skips && `skip ${skips}`].filter(Boolean).join(" and ");
+  return [
+    at !== undefined && h("p", null, "From ", h("b", null, `${time(at, true)} UTC`), " on:"),
+    table.el,
+    h(
+      "p",
+      null,
+      "The group would have ",
+      h("b", null, `${reads || "no records"} to read`),
+      `. It would ${changes || "neither reread nor skip records"}. Nothing has changed yet.`,
+    ),
+  ];
 }
 
 /** @param {Move} move */
-function effect(move) {
-  const change = difference(move.new, move.prior);
-  if (change === null) return "first commit";
-  if (change === 0n) return "none";
-  return change < 0 ? `rereads ${integer(-change)}` : `skips ${integer(change)}`;
+function toRead({ effect }) {
+  if (!effect) return NONE;
+  return `${effect.counted || effect.reads === 0 ? "" : "≤ "}${integer(effect.reads)}`;
 }

@@ -13,10 +13,10 @@ export function targetFields(label, ends, initial) {
   const kind = select([...ends, ["offset", "An offset"], ["time", "A time"]], initialKind, reveal);
   const inputs = {
     offset: h("input", { name: "offset", inputmode: "numeric", pattern: "[\\d\\s]+", size: 12, value: "0" }),
-    time: h("input", { name: "time", size: 22, value: time(Date.now() - 3_600_000) }),
+    time: h("input", { name: "time", size: 27, value: time(Date.now() - 3_600_000) }),
   };
   const fields = { offset: field("Offset", inputs.offset), time: field("Time (UTC), or -15m", inputs.time) };
-  if (initialKind === "offset" || initialKind === "time") inputs[initialKind].value = initial;
+  if (initialKind === "offset" || initialKind === "time") inputs[initialKind].value = initial.replace(/^@/, "");
 
   function reveal() {
     for (const name of /** @type {const} */ (["offset", "time"])) {
@@ -24,15 +24,10 @@ export function targetFields(label, ends, initial) {
       set(inputs[name], { required: true, disabled: kind.value !== name });
     }
   }
-  // Offsets and times can be pasted as the console prints them.
+  // Offsets and times can be pasted as the console prints them. The @ keeps Unix time from passing for an offset.
   function value() {
     if (kind.value === "offset") return inputs.offset.value.replace(/\s/g, "");
-    if (kind.value !== "time") return kind.value;
-    const text = inputs.time.value.trim();
-    if (/^\d+$/.test(text)) return new Date(Number(text)).toJSON() ?? `${text} ms`; // it must not pass for an offset
-    const [, day, minute = "00:00", second = ":00"] =
-      text.match(/^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d)(:[\d.]+)?)?$/) ?? [];
-    return day ? `${day}T${minute}${second}Z` : text;
+    return kind.value === "time" ? inputs.time.value.trim().replace(/^(?=\d+$)/, "@") : kind.value;
   }
   reveal();
   return { fields: [field(label, set(kind, { name: "target" })), fields.offset, fields.time], value };

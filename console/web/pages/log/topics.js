@@ -1,5 +1,5 @@
 import { get, poll, url } from "../../lib/api.js";
-import { fill, h, setText } from "../../lib/dom.js";
+import { fill, h, patch, setText } from "../../lib/dom.js";
 import { bytes, duration, integer, NONE, plural } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { badge, empty, failure, header, tabs } from "../../ui/parts.js";
@@ -87,7 +87,13 @@ export async function topicPage(page) {
     if (!current) throw new Error(`A topic has no view “${tab}”.`);
     const first = await get(url(["topics", topic]), page.signal);
     setText(about, summary(first));
-    poll(url(["topics", topic]), page.signal, (data) => setText(about, summary(data)), { everyMs: 5000 });
+    const gone = h("div");
+    /** @param {any} data @param {Error} [error] */
+    const update = (data, error) => {
+      setText(about, data ? summary(data) : "");
+      patch(gone, error && current === "Records" && failure(error)); // the other views refresh themselves
+    };
+    poll(url(["topics", topic]), page.signal, update, { everyMs: 5000, onError: (error) => update(null, error) });
     const link = (/** @type {string} */ name) =>
       href(name === names[0] ? ["topics", topic] : ["topics", topic, name.toLowerCase()]);
     page.root.append(
@@ -95,6 +101,7 @@ export async function topicPage(page) {
         "Views of the topic",
         names.map((name) => [name, link(name), name === current]),
       ),
+      gone,
       ...TABS[current](page, topic, first.partitions),
     );
   } catch (error) {

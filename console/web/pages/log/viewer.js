@@ -2,7 +2,7 @@ import { get, poll, url } from "../../lib/api.js";
 import { fill, h, patch, set, setText } from "../../lib/dom.js";
 import { integer, plural } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
-import { button, empty } from "../../ui/parts.js";
+import { button, empty, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
 import { chosenFields, columnsWith, fieldChooser } from "./fields.js";
 import { sentences } from "./live.js";
@@ -21,6 +21,8 @@ const TAIL_RECORDS = 100;
  * @property {boolean} limited
  * @property {string} [filter_error]
  * @property {string[]} missing
+ * @property {boolean} [open_transaction]
+ * @property {string} [blocked]
  */
 
 /**
@@ -65,13 +67,16 @@ export class Viewer {
   }
 
   #newTable() {
-    return new Table({
+    const table = new Table({
       label: "Records",
       columns: columnsWith(chosenFields(this.#page)),
       key: (r) => `${r.partition}/${r.offset}`,
       empty: this.#blank,
-      detail: (r) => recordDetail(this.#topic, r, this.#page.signal),
+      detail: (r) => recordDetail(this.#topic, r, this.#page.signal, this.#param("isolation")),
+      stacked: true,
     });
+    table.el.classList.add("records");
+    return table;
   }
 
   #changeColumns() {
@@ -139,7 +144,8 @@ export class Viewer {
     const extent = found.next
       ? `${integer(scanned)} of ${integer(scanned + found.remaining)} offsets`
       : plural(scanned, "offset");
-    const end = found.limited ? ", paused at the scan limit" : found.next ? "" : " to the end";
+    const last = found.open_transaction ? " up to an open transaction" : " to the end";
+    const end = found.limited ? ", paused at the scan limit" : found.next ? "" : last;
     setText(this.#progress, `${plural(found.records.length, "record")} · searched ${extent}${end}`);
     fill(this.#blank, this.#whyNothing(found));
     this.#offerNext(found.next, found.limited);
@@ -189,14 +195,23 @@ export class Viewer {
   #whyNothing(found) {
     if (found.limited) return empty("No match so far", "Continue to search the rest of the topic.");
     if (found.missing.length) return empty("No records from the partitions that answered");
+    if (found.open_transaction)
+      return empty(
+        "Nothing before the open transaction",
+        "Choose “Uncommitted too” to search the records that it hides.",
+      );
     if (this.#param("key") || this.#param("filter")) return empty("No record matches");
     return empty("No records here", this.#param("isolation") ? "" : "Open and aborted transactions are left out.");
   }
 
   /** @param {Found} found */
-  #warn({ missing, filter_error }) {
+  #warn({ missing, filter_error, blocked }) {
     const failed = filter_error ? [`records on which the filter fails are left out, such as ${filter_error}`] : [];
-    patch(this.#warnings, sentences("warn", [...missing, ...failed]));
+    patch(
+      this.#warnings,
+      sentences("warn", [...missing, ...failed]),
+      blocked && notice("warn", `Incomplete: ${blocked}`),
+    );
     this.#table.el.hidden = false;
   }
 
