@@ -35,6 +35,11 @@ func TestGroups(t *testing.T) {
 	if g.State != "Empty" || *g.Lag != 6 || len(g.Partitions) != 2 || *g.Partitions[0].Committed != 0 || *g.Partitions[1].Committed != 4 || *g.Partitions[1].End != 10 {
 		t.Errorf("the group is %s", o.stdout)
 	}
+	// The offset in a pipeline's splits topic is no position, and counted as lag.
+	run("topic", "create", "spend.splits", "-p", "1").want(t, 0)
+	millrace(t, "x\n", "produce", "spend.splits", "--brokers", addr).want(t, 0)
+	run("group", "seek", "spend", "--to", "start", "--topic", "orders", "--topic", "spend.splits").want(t, 0)
+	run("group", "describe", "spend").want(t, 0, "lag          10\n")
 	run("group", "seek", "other", "--to-group", "billing").want(t, 0)
 	run("group", "seek", "other", "--to", "end").want(t, 0, "10")
 	run("group", "list").want(t, 0, "billing", "other", "Empty", "classic")

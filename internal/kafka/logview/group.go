@@ -130,10 +130,10 @@ func (g *Group) add(tp client.TopicPartition, p GroupPartition, c commit, b Boun
 	} else {
 		p.Start, p.End = &b.Start, &b.End
 	}
-	if p.Committed != nil && p.Error == "" {
-		p.DeletedUnread = max(b.Start-c.Offset, 0)
-	}
-	if p.Error == "" && (p.Committed != nil || !holdsEpoch) {
+	if p.Error == "" && !holdsEpoch {
+		if p.Committed != nil {
+			p.DeletedUnread = max(b.Start-c.Offset, 0)
+		}
 		p.Lag, g.Lag = new(c.lag(b)), cmp.Or(g.Lag, new(int64))
 		*g.Lag += *p.Lag
 	}
