@@ -76,6 +76,8 @@ func TestSelectMistakes(t *testing.T) {
 		{"SELECT city,\n  qyt\nFROM SALES", "", "did you mean qty?\n    qyt\n    ^"},
 		{"SELECT 'ü',\n'ü' FORM x", "", "sql:2:"},
 		{"CREATE TABLE t (n int)", "", "sql:1:1: "},
+		{"SELECT cuont(*) FROM SALES", "", "sql:1:8: unknown function cuont(*); did you mean count?"},
+		{"SELECT sum(*) FROM SALES", "", "only count(*) takes a star"},
 		{"SELECT * FROM SALES", "--where qty > 1", "--where: it does not apply to SQL; use WHERE"},
 		{"SELECT * FROM SALES", "--records", "only to a topic"},
 		{"SELECT * FROM SALES, CITIES", "--from -1h", "--from: it needs a single source"},

@@ -20,8 +20,8 @@ import (
 // MaxCharts is the most charts of a pipeline. A dashboard runs their queries in turn, every few seconds.
 const MaxCharts = 12
 
-// chartRows is the default limit of bars and of a table's rows.
-const chartRows = 20
+// ChartRows is the default limit of bars and of a table's rows.
+const ChartRows = 20
 
 // The values of `show`.
 const (
@@ -298,7 +298,7 @@ func (c *chartDraft) buildQuery() {
 	case c.Show == showNumber:
 		q.Limit = "1"
 	case c.Show != showLine || c.Get("limit").Set:
-		q.Limit = strconv.FormatInt(cmp.Or(c.Get("limit").Int, chartRows), 10)
+		q.Limit = strconv.FormatInt(cmp.Or(c.Get("limit").Int, ChartRows), 10)
 	}
 }
 

@@ -71,7 +71,7 @@ func (c *chartDraft) limitRows(limited bool) {
 	case c.Show == showNumber:
 		c.query.Limit = "2" // so that it can say if there is more than one row
 	case c.Show != showLine && !limited:
-		c.query.Limit = fmt.Sprint(chartRows)
+		c.query.Limit = fmt.Sprint(ChartRows)
 	}
 }
 

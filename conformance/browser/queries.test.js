@@ -197,9 +197,10 @@ test("from a question to a dashboard", async (t) => {
     appendFileSync(file, copiedChart.replace("charts:\n", ""));
     worker = await start([...run, "--admin-listen", new URL(url).host]);
     await refresh(page);
-    await tile(page, "odd_bar").getByText("201.50").waitFor();
+    await tile(page, "odd").getByText("201.50").waitFor();
+    await tile(page, "count()").locator(".bars").waitFor();
     await until(async () => (await page.locator(".stale, .tile .notice").count()) === 1);
-    assert.deepEqual(await values(), [...before, `${ODD}\n201.50`]);
+    assert.deepEqual(await values(), [...before, `${ODD}\n201.50`, `${ODD}\n1`]);
   });
 
   // The tab said "No results yet" after a restart, and drew a slope across hours without rows.

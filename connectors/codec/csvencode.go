@@ -59,6 +59,13 @@ func (e *csvEncoder) onWarning(warn func(string)) {
 	}
 }
 
+// QuoteNonFinite writes NaN and the infinities by name. It is for the answer to a query, which has no error rows.
+func (e *csvEncoder) QuoteNonFinite() {
+	for i := range e.cols {
+		e.cols[i].quoteNonFinite()
+	}
+}
+
 // Header implements Encoder.
 func (e *csvEncoder) Header() []byte { return e.header }
 
@@ -92,7 +99,11 @@ func (e *csvEncoder) value(dst []byte, column, row int) ([]byte, error) {
 	case columnar.Int64:
 		return appendInt(dst, w.i64[row]), nil
 	case columnar.Float64:
-		return appendFloat(dst, w.f64[row])
+		text, err := appendFloat(dst, w.f64[row])
+		if err != nil && w.quotesNonFinite {
+			return append(dst, nonFiniteName(w.f64[row])...), nil
+		}
+		return text, err
 	case columnar.Decimal:
 		return appendUnits(dst, w.i64[row], w.typ.Scale), nil
 	case columnar.Bool:

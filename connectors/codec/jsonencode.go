@@ -137,14 +137,17 @@ func (e *jsonEncoder) nullObject(i int, b *columnar.Batch, row int) *nullableObj
 func (*jsonEncoder) Header() []byte { return nil }
 
 // QuoteNonFinite makes NaN and the infinities strings, as PostgreSQL's to_json does. It is for the copy of a
-// database, which has no error rows.
+// database and the answer to a query, which have no error rows.
 func (e *jsonEncoder) QuoteNonFinite() {
 	for i := range e.cols {
-		c := &e.cols[i]
-		c.quotesNonFinite = true
-		if c.list != nil {
-			c.list.elems.QuoteNonFinite()
-		}
+		e.cols[i].quoteNonFinite()
+	}
+}
+
+func (w *valueWriter) quoteNonFinite() {
+	w.quotesNonFinite = true
+	if w.list != nil {
+		w.list.elems.QuoteNonFinite()
 	}
 }
 

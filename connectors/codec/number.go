@@ -124,15 +124,22 @@ func appendFloat(dst []byte, f float64) ([]byte, error) {
 
 // appendAnyFloat is appendFloat with strings for the values that JSON has no number for.
 func appendAnyFloat(dst []byte, f float64) ([]byte, error) {
-	switch {
-	case math.IsNaN(f):
-		return append(dst, `"NaN"`...), nil
-	case math.IsInf(f, 1):
-		return append(dst, `"Infinity"`...), nil
-	case math.IsInf(f, -1):
-		return append(dst, `"-Infinity"`...), nil
+	text, err := appendFloat(dst, f)
+	if err != nil {
+		return strconv.AppendQuote(dst, nonFiniteName(f)), nil
 	}
-	return appendFloat(dst, f)
+	return text, nil
+}
+
+// nonFiniteName returns NaN or an infinity as PostgreSQL writes it.
+func nonFiniteName(f float64) string {
+	switch {
+	case f > 0:
+		return "Infinity"
+	case f < 0:
+		return "-Infinity"
+	}
+	return "NaN"
 }
 
 // shortestFraction returns the digits after the point in the shortest decimal that reads back as f,

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/api"
@@ -23,7 +24,10 @@ import (
 
 // protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
 // the child is whichever version has since replaced its parent's file.
-const protocol = 6
+const protocol = 7
+
+// pastes has the routes that return the query itself, as text for a pipeline file.
+var pastes = map[string]func(context.Context, ask.Query, ask.Env, ask.Axes) (*ask.Paste, error){"/pipeline": ask.AsPipeline, "/chart": ask.AsChart}
 
 // job is what a child has to do.
 type job struct {
@@ -31,6 +35,8 @@ type job struct {
 	Query          ask.Query
 	Extension      string // a key of contentTypes
 	EscapeFormulas bool
+	Form           bool       // see ask.Env
+	Axes           ask.Axes   // of a key of pastes
 	Statement      *Statement // nil unless a session has sent the query
 	Readable       []string   // see ask.Env
 	HasRegistry    bool
@@ -51,16 +57,21 @@ type outcome struct {
 
 // description is the JSON of /v1/query, except its rows.
 type description struct {
-	Columns  []pipeview.Column `json:"columns"`
-	Time     string            `json:"time,omitempty"`
-	Zone     string            `json:"zone"`
-	Key      []string          `json:"key,omitempty"`
-	Notes    []string          `json:"notes"`
-	Range    ask.Range         `json:"range"`
-	Counts   counts            `json:"counts"`
-	Pipeline string            `json:"pipeline"`
+	Columns  []column  `json:"columns"`
+	Time     string    `json:"time,omitempty"`
+	Zone     string    `json:"zone"`
+	Key      []string  `json:"key,omitempty"`
+	Notes    []string  `json:"notes"`
+	Range    ask.Range `json:"range"`
+	Counts   counts    `json:"counts"`
+	Pipeline string    `json:"pipeline"`
 	// PipelineError is why Pipeline is empty.
 	PipelineError string `json:"pipeline_error,omitempty"`
+}
+
+type column struct {
+	pipeview.Column
+	Duration bool `json:"duration,omitzero"`
 }
 
 type counts struct {
@@ -99,7 +110,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *held.Store
 		return api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
 	}
 	env := ask.Env{
-		Cluster: parent, Readable: j.Readable, TempDir: j.Dir, Logger: slog.Default(), Typed: j.Extension == ".parquet",
+		Cluster: parent, Readable: j.Readable, TempDir: j.Dir, Logger: slog.Default(), Typed: j.Extension == ".parquet", Form: j.Form,
 		StateMemory: j.Limits.MemoryBytes / 8, MaxRecords: j.Limits.Records, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
 	}
 	if !j.HoldsNothing {
@@ -124,6 +135,13 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client, memory *held.Store
 
 // answer writes the body of a response.
 func (j *job) answer(ctx context.Context, env ask.Env, file *limitedFile, result *outcome) error {
+	if write := pastes[j.Extension]; write != nil {
+		paste, err := write(ctx, j.Query, env, j.Axes)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(file).Encode(paste)
+	}
 	plan, err := ask.Topic(ctx, j.Query, env)
 	if err != nil {
 		return err
@@ -139,8 +157,11 @@ func (j *job) answer(ctx context.Context, env ask.Env, file *limitedFile, result
 // writeDescription completes the object that has begun with the rows.
 func writeDescription(w io.Writer, plan *ask.Plan, summary ask.Summary) error {
 	d := description{
-		Columns: pipeview.ColumnsOf(plan.Schema()), Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
+		Columns: []column{}, Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
 		Range: summary.Range, Counts: counts{summary.Read, summary.Skipped, summary.Rows},
+	}
+	for _, c := range pipeview.ColumnsOf(plan.Schema()) {
+		d.Columns = append(d.Columns, column{c, slices.Contains(summary.Durations, c.Name)})
 	}
 	var err error
 	if d.Pipeline, err = plan.Pipeline(); err != nil {

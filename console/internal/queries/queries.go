@@ -56,10 +56,10 @@ type query struct {
 	maxAge  time.Duration // by how much its answer may be older than that
 }
 
-// Routes returns a route for each format.
+// Routes returns a route for each format, and that of the names.
 func (s *Resource) Routes() (routes []api.Route) {
 	for extension := range contentTypes {
-		routes = append(routes, api.Route{Pattern: "GET /v1/query" + extension, Readers: true, Handle: func(r *api.Request) (any, error) {
+		routes = append(routes, api.Route{Pattern: "GET /v1/query" + extension, Readers: pastes[extension] == nil, Handle: func(r *api.Request) (any, error) {
 			q, err := s.prepare(r, extension)
 			if err != nil {
 				return nil, err
@@ -73,7 +73,7 @@ func (s *Resource) Routes() (routes []api.Route) {
 			}), nil
 		}})
 	}
-	return routes
+	return append(routes, api.Route{Pattern: "GET /v1/query/names", Handle: names})
 }
 
 // prepare makes the checks that need neither the log nor a child.
@@ -173,8 +173,18 @@ func parseJob(rawQuery, extension string) (job, error) {
 		return job{}, &ask.Error{Kind: question.BadQuery, Param: "formulas", At: -1, Message: "give escape or keep, once"}
 	}
 	values.Del("formulas")
-	q, err := question.ParseValues(values)
-	return job{Query: q, Extension: extension, EscapeFormulas: formulas == "escape"}, err
+	j := job{Extension: extension, EscapeFormulas: formulas == "escape", Form: values.Get("wording") == "form"}
+	if j.Form {
+		values.Del("wording")
+	}
+	if pastes[extension] != nil && values.Has("axes") {
+		if json.Unmarshal([]byte(values.Get("axes")), &j.Axes) != nil {
+			return job{}, question.Invalid("axes", `give a JSON object such as {"x": "window_start", "y": ["count"], "by": ["city"]}`)
+		}
+		values.Del("axes")
+	}
+	j.Query, err = question.ParseValues(values)
+	return j, err
 }
 
 // statuses has the status of each kind of failed query. The kind itself is the code.

@@ -24,12 +24,14 @@ const (
 	SendTimeout = 5 * time.Minute
 )
 
-// contentTypes has the formats, by the extension of their route.
+// contentTypes has the formats, by what follows /v1/query in their route.
 var contentTypes = map[string]string{
-	"":         "application/json",
-	".json":    "application/json",
-	".csv":     "text/csv; charset=utf-8",
-	".parquet": "application/vnd.apache.parquet",
+	"":          "application/json",
+	"/pipeline": "application/json",
+	"/chart":    "application/json",
+	".json":     "application/json",
+	".csv":      "text/csv; charset=utf-8",
+	".parquet":  "application/vnd.apache.parquet",
 }
 
 // serve runs a query and sends its answer. If it returns an error, it has sent nothing.
@@ -67,7 +69,7 @@ func (r *Runner) serve(ctx context.Context, w http.ResponseWriter, q *query) err
 func (q *query) describe(h http.Header) {
 	h.Set("Content-Type", contentTypes[q.job.Extension])
 	h.Set("Accept-Ranges", "none") // each range would come from another run of the query
-	if q.job.Extension != "" {
+	if strings.HasPrefix(q.job.Extension, ".") {
 		name := strings.ReplaceAll(cmp.Or(q.job.Query.Source, "query"), ":", "-") + q.job.Extension
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
 	}

@@ -9,6 +9,9 @@ import { isNumeric, stringify } from "./json.js";
 /** NONE stands for a value that is not known. */
 export const NONE = "–";
 
+/** The unit of a column of durations. */
+export const MICROSECONDS = "µs";
+
 const CURRENCY = /^\p{Sc}$/u;
 const collator = new Intl.Collator("en", { numeric: true });
 
@@ -27,10 +30,28 @@ export function compact(n) {
 export function quantity(value, unit = "", exact = false) {
   if (!isNumeric(value)) return plain(value ?? NONE);
   const n = Number(value);
+  if (unit === MICROSECONDS && Math.abs(n) >= 1000) return duration(n / 1e6);
   let text = String(value);
   if (!exact && /\.\d{5}|e/i.test(text)) text = Math.abs(n) < 1 ? String(Number(n.toPrecision(3))) : n.toFixed(2);
   if (CURRENCY.test(unit) && /\.\d$/.test(text)) text += "0";
   return withUnit(text.replace(/\d+/, integer), unit);
+}
+
+/**
+ * Returns a quantity for the values of one chart, which gives all of them as many decimal places as any needs.
+ * @param {unknown[]} values @returns {(value: unknown) => string}
+ */
+export function quantities(values, unit = "") {
+  /** @param {string} text */
+  const placesOf = (text) => text.match(/\.(\d+)(?![\de])/)?.[1].length ?? 0;
+  const places = values.reduce((/** @type {number} */ most, v) => Math.max(most, placesOf(quantity(v, unit))), 0);
+  return (value) => {
+    const text = String(value);
+    if (!places || !isNumeric(value) || unit === MICROSECONDS || /e/i.test(text)) return quantity(value, unit);
+    const own = placesOf(text); // a double would round a long decimal, so that only gets zeros
+    const fixed = own > places ? Number(value).toFixed(places) : text + (own ? "" : ".") + "0".repeat(places - own);
+    return withUnit(fixed.replace(/\d+/, integer), unit);
+  };
 }
 
 /** Puts a currency sign before a number, and any other unit after it. @param {string} number */

@@ -6,7 +6,7 @@ import { reader } from "./series.js";
 /** @import { Rows } from "../pages/pipeline/model.js" */
 /** @typedef {Record<string, string>} Parameters */
 /** @typedef {{from?: string, to?: string, by_clock?: boolean, open_from?: string, cut?: string[]}} Range what the figures really cover */
-/** @typedef {Rows & {range: Range, notes: string[], time?: string, counts: {read: number, skipped: number}, pipeline: string, pipeline_error?: string}} Answer */
+/** @typedef {Rows & {range: Range, notes: string[], time?: string, counts: {read: number, skipped: number}}} Answer */
 
 export const REFRESH_MS = 5000;
 

@@ -1,6 +1,6 @@
 // Chooses the ticks of a chart's axes.
 
-import { compact } from "./format.js";
+import { compact, MICROSECONDS, quantity, withUnit } from "./format.js";
 import { instant, localTime, offsetMs } from "./zone.js";
 
 const HOUR_MS = 3_600_000;
@@ -20,6 +20,12 @@ export function roundTicks(min, max, count, minStep = 0) {
   const step = Math.max(roundStep((max - min || 1) / count), minStep);
   const first = Math.floor(min / step);
   return multiples(step, first, Math.max(Math.ceil(max / step), first + 1));
+}
+
+/** Returns a different label for each of some round numbers. @param {number[]} ticks */
+export function tickLabels(ticks, unit = "") {
+  const durations = unit === MICROSECONDS ? ticks.map((at) => (at ? quantity(at, unit) : "0")) : [];
+  return new Set(durations).size === ticks.length ? durations : ticks.map((at) => withUnit(compact(at), unit));
 }
 
 /**

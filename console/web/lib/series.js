@@ -1,6 +1,6 @@
 // Turns rows into the lines or bars of a chart, and into a table's current rows.
 
-import { compare, plain, valueName } from "./format.js";
+import { compare, MICROSECONDS, plain, valueName } from "./format.js";
 import { periodMs } from "./period.js";
 import { instant } from "./zone.js";
 
@@ -28,6 +28,16 @@ export function isNumber({ type }) {
 /** @param {Field} field */
 export function isTime({ type }) {
   return /^(timestamp|date)/.test(type);
+}
+
+/** Returns the unit of some columns, if all are durations. @param {Field[]} columns @param {string[]} names */
+export function unitOf(columns, names) {
+  return names.every((name) => columns.find((field) => field.name === name)?.duration) ? MICROSECONDS : undefined;
+}
+
+/** Counts the NaNs and infinities, which an answer has as text. @param {Pick<Rows, "columns" | "rows">} results @param {Axes} axes */
+export function countNonFinite(results, axes) {
+  return namedValues(results, axes).filter(({ value }) => /^(NaN|-?Infinity)$/.test(String(value))).length;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { h, svg } from "../lib/dom.js";
-import { clip, integer, plain, quantity } from "../lib/format.js";
+import { clip, integer, plain, quantities } from "../lib/format.js";
 
 export const MAX_BARS = 50;
 
@@ -14,6 +14,8 @@ export function bars(all, unit, colours = 1, most = MAX_BARS) {
   const [min, max] = [Math.min(0, ...sizes), Math.max(0, ...sizes)];
   /** @param {number} size */
   const share = (size) => `${((100 * size) / (max - min || 1)).toFixed(2)}%`;
+  const values = shown.map(({ value }) => value);
+  const format = quantities(values, unit);
   const items = shown.flatMap(({ name, value, choose }, i) => {
     const box = { x: share(Math.min(0, sizes[i]) - min), width: share(Math.abs(sizes[i])), height: "100%", rx: 3 };
     const bar = svg("svg", { class: `series-${i % colours}`, "aria-hidden": true }, svg("rect", box));
@@ -24,7 +26,7 @@ export function bars(all, unit, colours = 1, most = MAX_BARS) {
         { title: text },
         choose ? h("button", { type: "button", "aria-label": `Narrow to ${text}`, onclick: choose }, text) : text,
       ),
-      h("dd", { onclick: choose }, bar, h("b", { title: plain(value) }, quantity(value, unit))),
+      h("dd", { onclick: choose }, bar, h("b", { title: plain(value) }, format(value))),
     ];
   });
   const more = all.length - shown.length;

@@ -1,6 +1,6 @@
 import { fill, h, onResize, patch, set, svg } from "../lib/dom.js";
-import { clip, compact, integer, quantity, withUnit } from "../lib/format.js";
-import { numberTicks, roundTicks, timeTicks } from "../lib/scale.js";
+import { clip, integer, plural, quantities } from "../lib/format.js";
+import { numberTicks, roundTicks, tickLabels, timeTicks } from "../lib/scale.js";
 import { leastDistance } from "../lib/series.js";
 import { add, fold, stack } from "../lib/stack.js";
 import { localTime, offsetName } from "../lib/zone.js";
@@ -41,6 +41,8 @@ export class Chart {
   #cursor;
   #step = Infinity;
   #until = -Infinity;
+  #nonFinite = 0;
+  #format = quantities([]);
   /** How much of x a stacked bar has for itself. */
   #slot = 0;
   /** The size of the labels, which is larger on a wall. */
@@ -55,7 +57,7 @@ export class Chart {
 
   /**
    * @param {{label: string, unit?: string, format?: (y: number) => string, x?: "time" | "number", zone?: string, stacked?: boolean}} options
-   *   x is time in ms by default
+   *   x is time in ms by default; format is for the values that are read out
    */
   constructor(options) {
     this.#options = options;
@@ -79,8 +81,12 @@ export class Chart {
    * @param {Series[]} series the most important first
    * @param {number} step the distance between windows; a line breaks where one is missing
    * @param {number} until the axis reaches at least this far, so that recent silence shows
+   * @param {number} nonFinite how many values have no point
    */
-  update(series, step = Infinity, until = -Infinity) {
+  update(series, step = Infinity, until = -Infinity, nonFinite = 0) {
+    const values = series.flatMap((s) => s.points.map(([, y]) => y));
+    this.#format = quantities(values, this.#options.unit);
+    this.#nonFinite = nonFinite;
     this.#step = step;
     this.#until = until;
     this.#series = this.#options.stacked ? fold(series, MAX_SERIES) : series;
@@ -129,9 +135,7 @@ export class Chart {
     const minStep = values.every(Number.isInteger) ? 1 : 0;
     const [min, max] = [Math.min, Math.max].map((pick) => values.reduce((a, b) => pick(a, b), 0));
     const ticks = roundTicks(min, max, Math.max(4, height / (3.5 * this.#em)), minStep);
-    const labels = ticks.map(
-      (at) => this.#options.format?.(at) ?? withUnit(compact(at), clip(this.#options.unit ?? "", 9)),
-    );
+    const labels = tickLabels(ticks, clip(this.#options.unit ?? "", 9));
     this.#margin.left = 8 + 0.62 * this.#em * Math.max(4, ...labels.map((label) => label.length));
     this.#margin.bottom = 15 + this.#em;
     this.#y = linear(ticks[0], ticks[ticks.length - 1], height - this.#margin.bottom, this.#margin.top);
@@ -254,6 +258,8 @@ export class Chart {
       buttons,
       dashed,
       more > 0 && h("span", { class: "muted" }, `${integer(more)} more not drawn`),
+      this.#nonFinite > 0 &&
+        h("span", { class: "muted" }, `${plural(this.#nonFinite, "NaN or infinity", "NaNs or infinities")} not drawn`),
     );
   }
 
@@ -298,9 +304,7 @@ export class Chart {
       rule,
       !this.#options.stacked && hits.map(({ name, point }) => this.#line(name, [this.#pixel(point)])),
     );
-    const format =
-      this.#options.format ??
-      ((y) => quantity(Number.isInteger(y) ? y : Number(y.toPrecision(12)), this.#options.unit, true));
+    const format = this.#options.format ?? this.#format;
     const { zone } = this.#options;
     patch(
       this.#readout,

@@ -35,9 +35,10 @@ export function openDialog({ title, body, action, danger, onSubmit }) {
 /**
  * Shows a text, with a button that copies it.
  * @param {string} title @param {string} text @param {import("../lib/dom.js").Child} hint what to do with it
+ * @param {Element[]} warnings
  */
-export function offerCopy(title, text, hint) {
-  const body = [h("p", { class: "muted" }, hint), codeBlock(text)];
+export function offerCopy(title, text, hint, warnings = []) {
+  const body = [h("p", { class: "muted" }, hint), ...warnings, codeBlock(text)];
   openDialog({ title, body, action: "Copy", onSubmit: () => navigator.clipboard.writeText(text) }).submit.focus();
 }
 

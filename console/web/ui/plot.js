@@ -2,12 +2,14 @@ import { fill, h, patch } from "../lib/dom.js";
 import {
   axisChoices,
   chosenColumns,
+  countNonFinite,
   currentRows,
   EVENT_TIME,
   isTime,
   markPartial,
   namedValues,
   toSeries,
+  unitOf,
   windowStep,
 } from "../lib/series.js";
 import { throttle } from "../lib/throttle.js";
@@ -67,13 +69,17 @@ export class Plot {
     if (!axes.x)
       return patch(
         this.el,
-        bars(namedValues({ ...results, rows: results.table ? currentRows(results) : results.rows }, axes)),
+        bars(
+          namedValues({ ...results, rows: results.table ? currentRows(results) : results.rows }, axes),
+          unitOf(results.columns, axes.y),
+        ),
       );
     // Along a table's key only the last change counts; along other axes its history shows.
     const rows = results.table && results.key.includes(axes.x) ? currentRows(results) : results.rows;
     const step = windowStep(results, axes.x, axes.x === this.#hints.time ? this.#hints.step : undefined);
     const range = (axes.x === this.#hints.time && this.#hints.range) || {};
-    this.#chart?.update(markPartial(toSeries({ ...results, rows }, axes), range), step);
+    const drawn = { ...results, rows };
+    this.#chart?.update(markPartial(toSeries(drawn, axes), range), step, undefined, countNonFinite(drawn, axes));
   }
 
   /** @param {ReturnType<typeof axisChoices>} choices */
@@ -99,7 +105,12 @@ export class Plot {
     const overTime = x === EVENT_TIME || this.#results?.columns.some((column) => column.name === x && isTime(column));
     this.#chart = this.#hints.bars
       ? undefined
-      : new Chart({ label: `${y} over ${x}`, x: overTime ? "time" : "number", zone: this.#results?.zone });
+      : new Chart({
+          label: `${y} over ${x}`,
+          x: overTime ? "time" : "number",
+          zone: this.#results?.zone,
+          unit: unitOf(this.#results?.columns ?? [], [y]),
+        });
     fill(this.el, this.#chart?.el);
     this.#draw();
   }

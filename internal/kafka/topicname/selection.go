@@ -144,7 +144,7 @@ func (s Selection) names(topic string) bool {
 func (s Selection) matches(topic string) bool {
 	for item := range s.items() {
 		if isPattern(item) && match(item, topic) {
-			return topic != "" && !isBookkeeping(topic) && !s.excludes(topic)
+			return topic != "" && !IsBookkeeping(topic) && !s.excludes(topic)
 		}
 	}
 	return false
@@ -167,8 +167,8 @@ func match(pattern, text string) bool {
 	return matches
 }
 
-// isBookkeeping reports whether the log, a schema registry or any pipeline keeps a topic for itself.
-func isBookkeeping(topic string) bool {
+// IsBookkeeping reports whether the log, a schema registry or any pipeline keeps a topic for itself.
+func IsBookkeeping(topic string) bool {
 	return strings.HasPrefix(topic, "_") || PipelineOf(topic) != "" ||
 		strings.HasSuffix(topic, LateSuffix) || strings.HasSuffix(topic, OutdatedSuffix) || strings.HasSuffix(topic, DeletedSuffix)
 }

@@ -48,6 +48,7 @@ type Env struct {
 	Thorough bool // guess from as much of a file as create does
 	Typed    bool // the answer is for a format with types, so a column that is only shown needs one too
 	Flags    bool // messages spell parameters as flags
+	Form     bool // they spell them as the labels of the console's form
 
 	Logger   *slog.Logger     // for the log's client; can be nil
 	Progress func(read int64) // can be nil
@@ -65,6 +66,7 @@ type Summary struct {
 	Notes               []string
 	Time                string   // the source's time column, or ""
 	Key                 []string // the columns that identify a row, if the answer has them all
+	Durations           []string // the columns that hold lengths of time, in microseconds
 	Range               Range
 	DatesDiffer         bool // its windows are days or longer, and in UTC they begin on the day before
 }
@@ -181,12 +183,19 @@ func (p *Plan) ReadFrom(pipe, file string) error {
 // Schema returns the columns of the answer. Run can change them.
 func (p *Plan) Schema() *columnar.Schema { return p.chain.Answer }
 
+// formLabels has those labels of the console's form that are not the parameter's name.
+var formLabels = map[string]string{"time": "Time column", "skip-errors": "Skip rows that fail", "records": "Read a table's history"}
+
 // spell returns a parameter as the user would write it. value is "" for a switch.
 func (p *Plan) spell(name, value string) string {
 	if name == "schema" && p.several {
 		value = p.name + "." + value
 	}
-	switch {
+	switch label := cmp.Or(formLabels[name], strings.ToUpper(name[:1])+strings.ReplaceAll(name[1:], "-", " ")); {
+	case p.env.Form && value == "":
+		return "“" + label + "”"
+	case p.env.Form:
+		return "“" + value + "” in the field " + label
 	case !p.env.Flags:
 		return name + "=" + cmp.Or(value, "true")
 	case value == "":

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/db/pgcatalog"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/infer"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/log/client"
 )
@@ -27,33 +28,66 @@ func (p *Plan) newCatalog(ctx context.Context) *pgcatalog.Catalog {
 	}
 }
 
+// Sources returns the topics that a visitor can query, except internal ones, and then such sinks as PIPELINE:NAME.
+func Sources(ctx context.Context, cluster client.Cluster) ([]string, error) {
+	p, _ := newPlan(Query{}, Env{Cluster: cluster}) // it has no parameter that could be wrong
+	pipelines, allowed, err := p.readableOutputs(ctx)
+	names := []string{}
+	for _, topic := range slices.Sorted(maps.Keys(allowed)) {
+		if allowed[topic] && !topicname.IsBookkeeping(topic) {
+			names = append(names, topic)
+		}
+	}
+	for _, all := range pipelines {
+		for _, table := range sinkTables(all, allowed) {
+			names = append(names, table.Schema+":"+table.Name)
+		}
+	}
+	return names, err
+}
+
 // readableSinks returns the sinks and the copied tables that the visitor can query now.
 func (p *Plan) readableSinks(ctx context.Context) (tables []pgcatalog.Table, err error) {
-	pipelines, allowed, err := p.findPipelines(ctx)
+	pipelines, allowed, err := p.readableOutputs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, pipeline := range pipelines {
+	for _, all := range pipelines {
+		copied, err := p.copiedTables(ctx, all, allowed)
+		if err != nil {
+			return nil, err
+		}
+		tables = slices.Concat(tables, sinkTables(all, allowed), copied)
+	}
+	return tables, nil
+}
+
+func sinkTables(all *outputs.Outputs, allowed map[string]bool) (tables []pgcatalog.Table) {
+	for i := range all.Sinks {
+		if sink := &all.Sinks[i]; sink.Unreadable == "" && (allowed[sink.Topic] || allowed[all.Pipeline+":"+sink.Name]) {
+			tables = append(tables, pgcatalog.Table{Schema: all.Pipeline, Name: sink.Name, Columns: sink.Schema})
+		}
+	}
+	return tables
+}
+
+// readableOutputs is findPipelines with the outputs of each.
+func (p *Plan) readableOutputs(ctx context.Context) (found []*outputs.Outputs, allowed map[string]bool, err error) {
+	pipelines, allowed, err := p.findPipelines(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, pipeline := range slices.Sorted(slices.Values(pipelines)) {
 		all, err := p.outputsOf(ctx, pipeline)
 		if fault, ok := errors.AsType[*Error](err); ok && fault.Kind != question.Unavailable {
 			continue // it has no sinks that a query could read
 		}
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		for i := range all.Sinks {
-			sink := &all.Sinks[i]
-			if sink.Unreadable == "" && (allowed[sink.Topic] || allowed[pipeline+":"+sink.Name]) {
-				tables = append(tables, pgcatalog.Table{Schema: pipeline, Name: sink.Name, Columns: sink.Schema})
-			}
-		}
-		copied, err := p.copiedTables(ctx, all, allowed)
-		if err != nil {
-			return nil, err
-		}
-		tables = append(tables, copied...)
+		found = append(found, all)
 	}
-	return tables, nil
+	return found, allowed, nil
 }
 
 // findPipelines returns those whose outputs the visitor can read. allowed has the readable topics, or else Env.Readable.

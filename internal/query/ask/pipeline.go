@@ -3,12 +3,14 @@ package ask
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/spec"
@@ -16,12 +18,48 @@ import (
 
 var notInName = regexp.MustCompile(`[^a-z0-9]+`)
 
-// Pipeline returns a pipeline file that computes the same rows. It is not for a plan that reads a pipeline file.
-// It fails for a SELECT that no pipeline can have.
-func (p *Plan) Pipeline() (string, error) {
-	if p.selection != nil {
-		return p.selectPipeline()
+// Pipeline returns a pipeline file that prints the same rows. It is not for a plan that reads a pipeline file.
+// It fails for a query that no pipeline can have.
+func (p *Plan) Pipeline() (string, error) { return p.pipeline(false) }
+
+// pipeline is Pipeline, whose sink can be a topic instead. A pipeline has stricter rules than a query, so it lints the file.
+func (p *Plan) pipeline(toTopic bool) (string, error) {
+	if p.inputs() == nil {
+		return "", question.Errorf(question.BadQuery, "a pipeline needs a source, and this query reads none")
 	}
+	var text string
+	if p.selection != nil {
+		text = p.selectText(toTopic, false)
+	} else {
+		text = p.stepsText(toTopic)
+	}
+	_, err := p.lint(text)
+	if faults, ok := errors.AsType[spec.Errors](err); ok && faults[0].Rule == "sql-keep-rows" {
+		text = p.selectText(toTopic, true)
+		_, err = p.lint(text)
+	}
+	if err != nil {
+		return "", refusal("a pipeline cannot have this query", err)
+	}
+	return text, nil
+}
+
+// lint reads a pipeline file as the command lint does. The text is a user's, so it gets no file, and no variable but
+// those of the guessed sources.
+func (p *Plan) lint(text string) (*dsl.Graph, error) {
+	return dsl.Parse("the pipeline", []byte(text), dsl.Catalog{Getenv: (&selection{inputs: p.inputs()}).getenv})
+}
+
+// refusal returns the first of lint's errors, or any other error, after the words of what.
+func refusal(what string, err error) *Error {
+	if faults, ok := errors.AsType[spec.Errors](err); ok {
+		return question.Errorf(question.BadQuery, "%s: %s", what, faults[0].Msg).WithHint(faults[0].Hint)
+	}
+	return question.Errorf(question.BadQuery, "%s: %v", what, err)
+}
+
+// stepsText returns the file for a query by parameters.
+func (p *Plan) stepsText(toTopic bool) string {
 	w := pipelineWriter{Plan: p, last: p.name, windows: p.q.Window != "" && p.declared.Key == nil}
 	for _, s := range p.chain.Steps {
 		w.step(s)
@@ -31,11 +69,17 @@ func (p *Plan) Pipeline() (string, error) {
 		unsorted = "  # A pipeline has no final order or limit. Apply them when you query its sink, or see: millrace list top\n"
 	}
 	source := "  " + p.name + ":\n" + yamltext.Indent(w.sourceText(), 4)
-	return p.fileText(w.pipelineName(), source, w.operators.String(), unsorted+sinkText(w.last)), nil
+	name := w.pipelineName()
+	return p.fileText(name, source, w.operators.String(), sinkText(name, w.last, unsorted, toTopic))
 }
 
-func sinkText(from string) string {
-	return "  answer:\n    from: " + from + "\n    stdout: {} # or topic: NAME, which queries and charts can read\n"
+// sinkText returns a pipeline's sink. The charts of a topic sort it, so only a printed one has the comment unsorted.
+func sinkText(pipeline, from, unsorted string, toTopic bool) string {
+	text := "  answer:\n    from: " + from + "\n    "
+	if toTopic {
+		return text + "topic: " + pipeline + "-answer\n"
+	}
+	return unsorted + text + "stdout: {} # or topic: NAME, which queries and charts can read\n"
 }
 
 // fileText returns a pipeline file with the entries of its three sections.

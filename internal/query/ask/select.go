@@ -150,7 +150,7 @@ func (s *selection) inputOf(n *dsl.Node) *Plan {
 // planAnswer sets chain and the limit, from the rows of the statement's last part.
 func (p *Plan) planAnswer(rows *columnar.Schema, table *operators.Table) (err error) {
 	result := p.selection.result
-	c := &question.Chain{Table: table}
+	c := &question.Chain{Table: table, Stated: len(result.Order)}
 	shown := len(rows.Columns)
 	if !p.selection.changes {
 		for _, name := range result.Hidden { // they come last

@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -9,34 +8,15 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/spec"
 )
 
-// selectPipeline is Pipeline for a SELECT. A pipeline has stricter rules than the prompt, so it checks the file.
-func (p *Plan) selectPipeline() (string, error) {
-	if p.inputs() == nil {
-		return "", question.Errorf(question.BadQuery, "a pipeline needs a source, and this query reads none")
-	}
-	for keepRows := false; ; keepRows = true {
-		text := p.selectText(keepRows)
-		_, err := dsl.Parse("the pipeline", []byte(text), dsl.Catalog{Getenv: p.selection.getenv})
-		faults, refused := errors.AsType[spec.Errors](err)
-		switch {
-		case !refused:
-			return text, err
-		case keepRows || faults[0].Rule != "sql-keep-rows":
-			return "", question.Errorf(question.BadQuery, "a pipeline cannot have this query: %s", faults[0].Msg).WithHint(faults[0].Hint)
-		}
-	}
-}
-
-func (p *Plan) selectText(keepRows bool) string {
+// selectText returns the pipeline file for a SELECT.
+func (p *Plan) selectText(toTopic, keepRows bool) string {
 	var sources, operators strings.Builder
 	var names []string
 	for _, in := range p.inputs() {
@@ -55,7 +35,7 @@ func (p *Plan) selectText(keepRows bool) string {
 	if p.sql.tree.Query.OrderBy != nil || p.q.Limit != "" {
 		unsorted = "  # A pipeline's results have no order, and only the LIMIT in the SQL. Sort and cut them when you query its sink.\n"
 	}
-	return p.fileText(name, sources.String(), operators.String(), unsorted+sinkText(p.name))
+	return p.fileText(name, sources.String(), operators.String(), sinkText(name, p.name, unsorted, toTopic))
 }
 
 // writeInput writes an input's source and steps. The last of them has the input's name, and the others a hyphen, which no input has.
@@ -105,14 +85,22 @@ func (p *Plan) windowTime(in *Plan) *infer.Column {
 
 // rewritten returns the statement with the names of its inputs' nodes, and without an ORDER BY that only sorts.
 func (p *Plan) rewritten() string {
-	cut := p.sql.finalSort()
+	return p.respelled(p.sql.finalSort(), func(source *syntax.Source) string {
+		if name := p.selection.reads[source]; name != source.Name || source.Literal {
+			return identifier(name)
+		}
+		return ""
+	})
+}
+
+// respelled returns the statement without a part, and with each source as spell returns it, unless that is "".
+func (p *Plan) respelled(cut syntax.Span, spell func(*syntax.Source) string) string {
 	text := slices.Delete([]rune(p.q.SQL), cut.From, cut.To)
 	for _, source := range slices.Backward(p.sql.Sources()) {
-		name := p.selection.reads[source]
-		if name == source.Name && !source.Literal || cut.From <= source.From && source.To <= cut.To {
+		spelled := spell(source)
+		if spelled == "" || cut.From <= source.From && source.To <= cut.To {
 			continue
 		}
-		spelled := identifier(name)
 		if table := p.sql.bare[source]; table != nil && table.As.Name != "" {
 			spelled += " AS " + identifier(table.As.Name)
 		}

@@ -41,7 +41,8 @@ var variantOf = map[string]string{"array": "json", "tsv": "csv"}
 type File struct{ *os.File }
 
 // NewWriter returns a Writer of json (one object per line), array (one JSON array), csv, tsv or parquet, as
-// sinks write them. logger gets a warning if CSV has a formula that is not escaped, and can be nil.
+// sinks write them, except that NaN and the infinities are text.
+// logger gets a warning if CSV has a formula that is not escaped, and can be nil.
 func NewWriter(w io.Writer, format string, escapeFormulas bool, logger *slog.Logger) Writer {
 	return &encoded{to: w, format: format, escape: escapeFormulas, logger: logger}
 }
@@ -79,6 +80,9 @@ func (e *encoded) Begin(schema *columnar.Schema) (err error) {
 	newEncoder, err := f.Encoders(schema, config)
 	if err == nil {
 		e.lines, err = newEncoder(e.logger)
+	}
+	if text, ok := e.lines.(interface{ QuoteNonFinite() }); ok {
+		text.QuoteNonFinite()
 	}
 	switch {
 	case err != nil:

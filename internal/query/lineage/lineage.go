@@ -1,4 +1,4 @@
-// Package lineage follows columns through a graph, to tell what their types do not: which are estimates, totals,
+// Package lineage follows columns through a graph, to tell what their types do not: which are estimates, totals, durations,
 // or the bounds of windows. Queries label their answers by it; no result depends on it.
 //
 //	columns := lineage.OfPipeline(graph)[sink]
@@ -37,6 +37,8 @@ type Column struct {
 	// Windows is not zero if they are the bounds of windows. Grouped is set once rows were aggregated by those.
 	Windows Windows `json:"windows,omitzero"`
 	Grouped bool    `json:"grouped,omitzero"`
+	// Duration is set if they are lengths of time, in microseconds.
+	Duration bool `json:"duration,omitzero"`
 	// Origin is the column or expression from which a time was copied or rounded.
 	Origin string `json:"-"`
 }
@@ -153,7 +155,9 @@ func (cs Columns) addComputed(n *dsl.Node, in Columns) {
 			case isTime(n.Schema, column.Name):
 				cs[column.Name] = in.Time(text, n.Inputs[0][0].Schema(), note.Zone)
 			default:
-				cs[column.Name] = in.readBy(text)
+				c := in.readBy(text)
+				c.Duration = in.isDuration(text, n.Inputs[0][0].Schema())
+				cs[column.Name] = c
 			}
 		}
 	}
@@ -184,6 +188,7 @@ func (cs Columns) addAggregated(n *dsl.Node, in Columns, totals bool) {
 			Distinct:   sketches && calls(text, "approx_count_distinct"),
 			Total:      totals && !calls(text, "last", "max_by"),
 			ByClock:    totals && in[Rows].ByClock,
+			Duration:   in.isDuration(text, n.Inputs[0][0].Schema()),
 		}
 		if isTime(cmp.Or(n.Op.After, n.Op).Output, e.Key) { // a range that has a group's first time has all its rows
 			own.Total = totals && !calls(text, "min", "first")

@@ -50,6 +50,9 @@ func (p *planner) planAnswer() error {
 		if !slices.ContainsFunc(p.chain.Order, func(t Term) bool { return t.Column == at }) {
 			p.chain.Order = append(p.chain.Order, Term{Column: at, Descending: t.descending})
 		}
+		if i < stated {
+			p.chain.Stated = len(p.chain.Order)
+		}
 		if i >= len(terms)-len(key) {
 			p.chain.Key = append(p.chain.Key, at)
 		}

@@ -87,6 +87,7 @@ type Chain struct {
 	Steps  []Step
 	Answer *columnar.Schema
 	Order  []Term
+	Stated int              // how many terms of Order the query states; the others break ties
 	Table  *operators.Table // of the rows before select; nil for a stream
 	Key    []int            // the columns of Table.Key
 	Notes  []string

@@ -3,6 +3,8 @@ package syntax
 import (
 	"cmp"
 	"strings"
+
+	"github.com/millrace/millrace/operators/spec"
 )
 
 var trimFunctions = map[string]string{"both": "btrim", "leading": "ltrim", "trailing": "rtrim"}
@@ -25,6 +27,9 @@ func (p *parser) call(name Ident) *Expr {
 	case "trim":
 		p.trimArguments(e)
 	default:
+		if p.is("*") && e.Text != "count" && spec.Nearest(e.Text, []string{"count"}) != "" {
+			fail(name.Span, "unknown function "+e.Text+"(*)", "did you mean count?")
+		}
 		p.arguments(e)
 	}
 	p.expect(")")

@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -8,6 +9,9 @@ import (
 // reserved has the words that name a column or table only in quotes, after a dot, or after AS in the select list.
 var reserved = wordSet(`all and as case distinct else end except false from group having in intersect into is join limit
 	not null on or order select then true union using when where with`)
+
+// Reserved returns the words that name a column or table only in quotes.
+func Reserved() []string { return slices.Sorted(maps.Keys(reserved)) }
 
 // notAlias has the other words that can follow an expression or a table. They are an alias only after AS.
 var notAlias = wordSet(`asc between collate cross desc fetch filter for full ilike inner lateral left like natural offset outer over

@@ -1,7 +1,10 @@
-import { get, url } from "../../lib/api.js";
+import { ApiError, get, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
+import { ask } from "../../lib/query.js";
 import { href } from "../../lib/router.js";
 import { field, tabs } from "../../ui/parts.js";
+import { Completion } from "./completion.js";
+import { queryFailure } from "./parts.js";
 
 /** @import { Parameters } from "../../lib/query.js" */
 
@@ -25,6 +28,10 @@ const RARE = [
   ["time", "Time column", ""],
   ["zone", "Zone", "e.g. Asia/Tokyo"],
   ["skew", "Skew", "e.g. 10m"],
+  ["input-format", "Input format", "csv, json or lines"],
+  ["input-option", "Input option", "e.g. decimal=,"],
+  ["header", "Header", "true or false"],
+  ["delimiter", "Delimiter", "e.g. ;"],
 ];
 const SWITCHES = [
   ["skip-errors", "Skip rows that fail"],
@@ -33,8 +40,12 @@ const SWITCHES = [
 /** The parameters whose place SQL takes. */
 const CLAUSES = ["source", "where", "by", "window", "compute", "order", "having", "select"];
 const EXAMPLE = "e.g. SELECT city, count(*) FROM orders GROUP BY city ORDER BY 2 DESC";
-const SQL_HINT = "A name is a topic, and 'PIPELINE:SINK' a pipeline's results. Ctrl+Enter runs the query.";
+const SQL_HINT =
+  "A name is a topic, and 'PIPELINE:SINK' a pipeline's results. Ctrl+Space offers names, Tab takes one, and Ctrl+Enter runs the query.";
 const CODE = { class: "mono", spellcheck: "false", autocapitalize: "off" };
+
+/** Has the server's messages use these labels, which formLabels in package ask repeats. */
+export const IN_FORM = { wording: "form" };
 
 /** QueryForm has a field for each parameter of a query, and lists the source's columns. */
 export class QueryForm {
@@ -46,15 +57,17 @@ export class QueryForm {
   tabs = h("div");
   #more;
   #inputs;
+  #completion;
 
-  /** @param {(query: Parameters) => void} onRun */
-  constructor(onRun) {
+  /** @param {(query: Parameters) => void} onRun @param {AbortSignal} signal */
+  constructor(onRun, signal) {
+    this.#completion = new Completion(this.#sql, (source) => columnsOf({ source }, signal));
     const switches = SWITCHES.map(([name, label]) =>
       h("label", { class: "check" }, h("input", { type: "checkbox", name, value: "true" }), label),
     );
     const rare = h("div", { class: "parameters" }, RARE.map(textField), switches);
     this.#more = h("details", { class: "more" }, h("summary", null, "More parameters"), rare);
-    const sql = set(field("SQL", this.#sql, SQL_HINT), { "data-name": "sql" });
+    const sql = h("div", { "data-name": "sql" }, field("SQL", this.#sql, SQL_HINT), this.#completion.el);
     const run = h("button", { class: "primary" }, "Run");
     const common = h("div", { class: "parameters" }, sql, COMMON.map(textField), run);
     this.el = h("form", { class: "card stack", role: "search" }, common, this.#columns, this.#more, this.#topics);
@@ -73,6 +86,7 @@ export class QueryForm {
   show(query, inSQL) {
     this.#showTabs(query, inSQL);
     this.#sql.value = query.sql ?? "";
+    this.#completion.close();
     enable(this.#sql, inSQL);
     for (const input of this.#inputs) {
       enable(input, !(inSQL && CLAUSES.includes(input.name)));
@@ -110,17 +124,31 @@ export class QueryForm {
     );
   }
 
-  /** Suggests the topics as sources, and returns their names. @param {AbortSignal} signal */
-  async suggestTopics(signal) {
-    /** @type {{topics: {name: string, internal: boolean}[]}} a query would report why the log does not answer */
-    const { topics } = await get(url(["topics"]), signal).catch(() => ({ topics: [] }));
-    const names = topics.filter((topic) => !topic.internal).map((topic) => topic.name);
+  /** Suggests the sources that the visitor can read, and returns their names. @param {AbortSignal} signal */
+  async suggestSources(signal) {
+    // A query would report why the log does not answer.
+    this.#completion.vocabulary = await get(url(["query", "names"]), signal).catch(() => this.#completion.vocabulary);
+    const names = this.#completion.vocabulary.sources;
     fill(
       this.#topics,
       names.map((value) => h("option", { value })),
     );
     return names;
   }
+}
+
+/** Returns a source's columns, or none: they are only an aid. @param {Parameters} query @param {AbortSignal} signal */
+export async function columnsOf(query, signal) {
+  return (await ask({ ...query, limit: "0" }, signal).catch(() => null))?.columns ?? [];
+}
+
+/** Is queryFailure with the label of the field at fault. @param {unknown} error */
+export function formFailure(error) {
+  if (!(error instanceof ApiError)) return queryFailure(error);
+  const [name, label] = [...COMMON, ...RARE, ...SWITCHES].find(([name]) => name === error.parameter) ?? [];
+  return queryFailure(
+    name ? new ApiError(error.status, error.message.replace(RegExp(`^${name}:`), `${label}:`)) : error,
+  );
 }
 
 /** Returns a query in SQL to begin with. @param {string} source */
@@ -131,7 +159,7 @@ export function firstRows(source) {
 /** Shows a field, or hides it and keeps it out of the query. @param {HTMLElement} input @param {boolean} on */
 function enable(input, on) {
   input.toggleAttribute("disabled", !on);
-  input.parentElement?.toggleAttribute("hidden", !on);
+  input.closest("[data-name]")?.toggleAttribute("hidden", !on);
 }
 
 /** @param {string[]} parameter */

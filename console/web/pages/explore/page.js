@@ -12,9 +12,9 @@ import { AXIS_PARAMETERS, Plot } from "../../ui/plot.js";
 import { Table } from "../../ui/table.js";
 import { fieldColumn } from "../pipeline/feed.js";
 import { actions } from "./actions.js";
-import { firstRows, QueryForm } from "./form.js";
+import { columnsOf, firstRows, formFailure, IN_FORM, QueryForm } from "./form.js";
 import { figureLabels, realRange } from "./labels.js";
-import { exploreLink, noteList, queriesOff, queryFailure } from "./parts.js";
+import { exploreLink, noteList, queriesOff } from "./parts.js";
 
 /** @import { Answer, Parameters } from "../../lib/query.js" */
 /** @import { Page } from "../../lib/router.js" */
@@ -33,8 +33,8 @@ export function explorePage(page) {
     const before = location.hash;
     location.hash = href(["explore"], query);
     if (location.hash === before) follow();
-  });
-  const topics = form.suggestTopics(page.signal);
+  }, page.signal);
+  const topics = form.suggestSources(page.signal);
   let request = new AbortController();
   let described = "";
 
@@ -42,8 +42,9 @@ export function explorePage(page) {
     request.abort();
     request = new AbortController();
     const signal = AbortSignal.any([page.signal, request.signal]);
-    const query = parametersOf(page.query);
-    page.setQuery(query);
+    const { last, ...query } = parametersOf(page.query);
+    if (last && last !== "all") query.from ??= `-${last}`; // as on a dashboard
+    page.setQuery({ ...query, last: null });
     const inSQL = Boolean(query.sql) || query.view === "sql";
     for (const name of ["view", ...Object.values(AXIS_PARAMETERS)]) delete query[name];
     form.show(query, inSQL);
@@ -57,20 +58,20 @@ export function explorePage(page) {
     fill(status);
     fill(body, h("div", { class: "card" }, empty("Running…", button("Cancel", cancel))));
     try {
-      const answer = await ask({ limit: String(SHOWN_ROWS + 1), ...query }, signal);
+      const answer = await ask({ limit: String(SHOWN_ROWS + 1), ...query, ...IN_FORM }, signal);
       const cut = !query.limit && answer.rows.splice(SHOWN_ROWS).length > 0;
       fill(body, cut && cutNotice(), answerView(page, query, answer, signal));
       fill(status, plural(answer.rows.length, "row"));
     } catch (error) {
       if (signal.aborted) return;
-      fill(body, queryFailure(error));
+      fill(body, formFailure(error));
       if (!(error instanceof ApiError && error.status === 400)) return;
       form.blame(error.parameter);
     }
     const { source, schema } = query;
     if (!source || (source === described && !schema)) return;
-    const whole = await ask({ source, schema, limit: "0" }, signal).catch(() => null); // the list is only an aid
-    if (whole) describe(schema ? "" : source, whole.columns);
+    const columns = await columnsOf({ source, schema }, signal);
+    if (columns.length) describe(schema ? "" : source, columns);
   }
 
   /** @param {string} source @param {Answer["columns"]} columns */
@@ -136,7 +137,7 @@ function answerView(page, query, answer, signal) {
   );
   const problem = h("div");
   return [
-    h("div", { class: "toolbar answer-head" }, summary, actions({ query, answer, plot, problem, signal })),
+    h("div", { class: "toolbar answer-head" }, summary, actions({ query, plot, problem, signal })),
     problem,
     h("div", null, noteList(answer.notes)),
     axes,

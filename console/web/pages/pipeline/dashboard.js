@@ -1,9 +1,10 @@
 import { ApiError, get, keepUp, server, url } from "../../lib/api.js";
 import { fill, h, patch, setText } from "../../lib/dom.js";
 import { duration, time } from "../../lib/format.js";
+import { periodMs } from "../../lib/period.js";
 import { REFRESH_MS } from "../../lib/query.js";
 import { MAX_BARS } from "../../ui/bars.js";
-import { badge, button, empty, failure, select } from "../../ui/parts.js";
+import { badge, button, empty, failure, notice, select } from "../../ui/parts.js";
 import { rangeName } from "../explore/labels.js";
 import { exploreLink, queriesOff } from "../explore/parts.js";
 import { CopiedTables } from "./copies.js";
@@ -13,10 +14,8 @@ import { Tile } from "./tile.js";
 
 /** @import { Outputs, Pipeline } from "./model.js" */
 
-/** The ranges that can replace the charts' own, in seconds. */
-const RANGES = new Map(
-  Object.entries({ "15m": 900, "1h": 3600, "6h": 21_600, "24h": 86_400, "7d": 604_800, "30d": 2_592_000, all: 0 }),
-);
+/** The ranges that are offered in place of the charts' own. The address can name any other. */
+const RANGES = ["15m", "1h", "6h", "24h", "7d", "30d", "all"];
 const NOTABLE_LAG_SECONDS = 60;
 /** The steps in which a full screen shrinks: its scale, and then the bars of a chart. */
 const SIZES = [
@@ -45,14 +44,16 @@ export class Dashboard {
   #state = h("span", { class: "toolbar" });
   #updated = h("span", { class: "muted updated" });
   #range = select(
-    [["", "Each chart's range"], ...[...RANGES].map(([name, seconds]) => [name, rangeName(seconds)])],
+    [["", "Each chart's range"], ...RANGES.map((name) => [name, rangeName(secondsOf(name) ?? 0)])],
     null,
     (last) => {
       this.#page.setQuery({ last });
+      fill(this.#badRange);
       this.#start();
     },
   );
   #fullScreen = button("", () => this.#setFullScreen(!this.#page.query.has("full")));
+  #badRange = h("div");
   #problem = h("div");
   #body = h("div", { class: "contents" });
 
@@ -71,14 +72,19 @@ export class Dashboard {
       this.#range,
       this.#fullScreen,
     );
-    this.el = h("div", { class: "dashboard" }, head, this.#problem, this.#body);
+    this.el = h("div", { class: "dashboard" }, head, this.#badRange, this.#problem, this.#body);
   }
 
   /** Keeps the charts current until signal aborts. @param {AbortSignal} signal */
   open(signal) {
     this.#signal = signal;
     const last = this.#page.query.get("last") ?? "";
-    this.#range.value = RANGES.has(last) ? last : "";
+    const seconds = secondsOf(last);
+    const offered = [...this.#range.options].some(({ value }) => value === last);
+    if (seconds && !offered) this.#range.append(h("option", { value: last }, rangeName(seconds)));
+    this.#range.value = seconds === undefined ? "" : last;
+    const ignored = `The address has last=${last}, so each chart has its own range. Write a length such as 90m, 2h or 3d.`;
+    fill(this.#badRange, last !== this.#range.value && notice("warn", ignored));
     this.#drawSize();
     addEventListener("keydown", (event) => event.key === "Escape" && this.#setFullScreen(false), { signal });
     addEventListener("fullscreenchange", () => document.fullscreenElement || this.#setFullScreen(false), { signal });
@@ -138,7 +144,7 @@ export class Dashboard {
     if (plan === this.#plan) return;
     this.#plan = plan;
     const pipeline = this.#page.params.name;
-    const seconds = RANGES.get(this.#range.value);
+    const seconds = secondsOf(this.#range.value);
     this.#tiles = charts.map((chart) => new Tile(pipeline, chart, sinks, this.#narrowing, seconds));
     this.#narrowing.offer(this.#tiles.map((tile) => tile.reads));
     /** @param {boolean} numbers */
@@ -175,6 +181,12 @@ export class Dashboard {
       if (!this.#page.query.has("full") || this.el.offsetHeight <= innerHeight) return;
     }
   }
+}
+
+/** Returns the length of a range such as "1h30m", 0 for all time, or undefined for other text. @param {string} last */
+function secondsOf(last) {
+  if (last === "all") return 0;
+  return (/^(\d+[smhdw])+$/.test(last) && periodMs(last) / 1000) || undefined;
 }
 
 /** @param {string} pipeline @param {Outputs["sinks"]} sinks */

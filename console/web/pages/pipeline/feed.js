@@ -1,5 +1,5 @@
 import { fill, h, patch, setText } from "../../lib/dom.js";
-import { plain } from "../../lib/format.js";
+import { MICROSECONDS, plain, quantity } from "../../lib/format.js";
 import { isNumber, isTime } from "../../lib/series.js";
 import { throttle } from "../../lib/throttle.js";
 import { jsonView } from "../../ui/json.js";
@@ -91,7 +91,7 @@ export function fieldColumn(field, i) {
   return {
     title: field.name,
     value: ({ values }) => (isTime(field) && values[i] ? Date.parse(String(values[i])) : values[i]),
-    text: ({ values }) => plain(values[i]),
+    text: ({ values }) => (field.duration && values[i] != null ? quantity(values[i], MICROSECONDS) : plain(values[i])),
     numeric: isNumber(field),
     mono: true,
   };

@@ -48,7 +48,7 @@ export function graphTab(page, graph) {
 
 /** Returns a chart of rows per second. @param {("in" | "out")[]} directions */
 export function throughput(directions) {
-  const chart = new Chart({ label: "Rows per second", format: rate });
+  const chart = new Chart({ label: "Rows per second", unit: "/s", format: rate });
   return {
     el: section("Throughput", h("div", { class: "card" }, chart.el)),
     /** @param {Pipeline} pipeline */

@@ -125,7 +125,7 @@ const STALL_SECONDS = 10;
 /** @typedef {Pipeline & {nodes: NodeStats[], edges: {id: string, rows: number, rows_per_second: number}[]}} Stats */
 /** @typedef {{id: string, from: string, to: string, port: string}} Edge */
 /** @typedef {{run: number, path: string, nodes: GraphNode[], edges: Edge[]}} Graph */
-/** @typedef {{name: string, type: string}} Field */
+/** @typedef {{name: string, type: string, duration?: boolean}} Field */
 /** @typedef {{seq: number, values: unknown[], time?: string, deleted?: boolean, truncated?: boolean}} Row */
 /** @typedef {{columns: Field[], rows: Row[], table: boolean, key: string[], skipped: number, zone?: string}} Rows */
 

@@ -3,7 +3,7 @@
 import { h } from "../../lib/dom.js";
 import { plain, quantity } from "../../lib/format.js";
 import { isNumeric } from "../../lib/json.js";
-import { reader } from "../../lib/series.js";
+import { reader, unitOf } from "../../lib/series.js";
 import { badge } from "../../ui/parts.js";
 import { clock } from "../explore/labels.js";
 
@@ -29,11 +29,12 @@ export function numbers(chart, answer, comparison) {
 
 /** @param {SavedChart} chart @param {Answer} answer @param {Comparison} [comparison] */
 function figures(chart, answer, comparison) {
-  const { x, y = [], unit } = chart;
+  const { x, y = [] } = chart;
   const { open_from: openFrom = "", cut = [] } = answer.range;
   const [at, final] = [x, chart.final].map((column) => reader(answer.columns, column, answer.zone)(answer.rows[0]));
   return y.map((name) => {
     const value = firstValue(answer, name);
+    const unit = chart.unit ?? unitOf(answer.columns, [name]);
     const about = [
       y.length > 1 && name,
       value == null && "no value in this range",
@@ -42,7 +43,7 @@ function figures(chart, answer, comparison) {
       cut.map(Date.parse).includes(at) && "partly in the range",
     ];
     const text = quantity(value, unit);
-    const passed = threshold(chart, Number(value ?? Number.NaN));
+    const passed = threshold({ ...chart, unit }, Number(value ?? Number.NaN));
     const figure = h("b", { title: plain(value), class: passed?.tone }, text);
     figure.style.setProperty("--characters", String(text.length - (text.match(/[.\s]/g)?.length ?? 0) / 2));
     return h(

@@ -1,8 +1,17 @@
 import { ApiError, server } from "../../lib/api.js";
 import { fill, h, patch, set } from "../../lib/dom.js";
-import { NONE, plain, quantity } from "../../lib/format.js";
+import { NONE, plain, quantities } from "../../lib/format.js";
 import { isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
-import { isNumber, markPartial, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
+import {
+  countNonFinite,
+  isNumber,
+  markPartial,
+  namedValues,
+  reader,
+  toSeries,
+  unitOf,
+  windowStep,
+} from "../../lib/series.js";
 import { bars, MAX_BARS } from "../../ui/bars.js";
 import { Chart } from "../../ui/chart.js";
 import { badge, empty, iconButton, notice } from "../../ui/parts.js";
@@ -52,6 +61,8 @@ export class Tile {
   #lines;
   /** @type {Table<Row> | undefined} */
   #table;
+  /** @type {((value: unknown) => string)[]} for each column of a table */
+  #formats = [];
   #body = h("div", { class: "tile-body" }, h("p", { class: "empty" }, "Loading…"));
   #status = h("div", { role: "status" });
   #range = h("span");
@@ -185,7 +196,8 @@ export class Tile {
 
   /** @param {Answer} answer */
   #draw(answer) {
-    const { show, title, unit, x, y = [], by = [], final, step: period, stacked } = this.#chart;
+    const { show, title, x, y = [], by = [], final, step: period, stacked } = this.#chart;
+    const unit = this.#chart.unit ?? unitOf(answer.columns, y);
     const axes = { x, y, by, final };
     if (!answer.rows.length) {
       const text = noRows(this.#parameters, answer, this.#seconds);
@@ -208,12 +220,19 @@ export class Tile {
         markPartial(toSeries({ ...answer, rows }, axes), answer.range),
         step,
         this.#seconds ? server.now() - (step < Infinity ? step : 0) : undefined,
+        countNonFinite(answer, axes),
       );
     } else {
+      this.#formats = answer.columns.map(({ name }, i) => {
+        const values = answer.rows.map((row) => row.values[i]);
+        return quantities(values, unitOf(answer.columns, [name]) ?? this.#chart.unit);
+      });
       this.#table ??= new Table({
         label: title,
         columns: answer.columns.map((field, i) =>
-          field.name === final ? openColumn(i) : tableColumn(field, i, [...by, ...answer.key], unit, answer.zone),
+          field.name === final
+            ? openColumn(i)
+            : tableColumn(field, i, [...by, ...answer.key], (value) => this.#formats[i](value), answer.zone),
         ),
         stacked: answer.columns.length > 3,
         key: (row) => row.seq,
@@ -238,14 +257,14 @@ function withoutOldest({ columns, rows }, x) {
 
 /**
  * @param {Field} field @param {number} i @param {string[]} key its numbers are names, not quantities
- * @param {string} [unit] @param {string} [zone] @returns {import("../../ui/table.js").Column<Row>}
+ * @param {(value: unknown) => string} format @param {string} [zone] @returns {import("../../ui/table.js").Column<Row>}
  */
-function tableColumn(field, i, key, unit, zone) {
+function tableColumn(field, i, key, format, zone) {
   /** @param {Row} row */
   function text({ values: { [i]: value } }) {
     if (value == null) return NONE;
     if (field.type.startsWith("timestamp")) return clock(String(value), zone);
-    return isNumber(field) && !key.includes(field.name) ? quantity(value, unit) : plain(value);
+    return isNumber(field) && !key.includes(field.name) ? format(value) : plain(value);
   }
   return { ...fieldColumn(field, i), text, mono: false };
 }

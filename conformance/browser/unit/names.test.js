@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { namesAt, sourcesIn } from "../../../console/web/pages/explore/names.js";
+
+const vocabulary = { sources: ["orders", "order", "web-clicks", "shop:hours"], reserved: ["order", "end", "or"] };
+const columns = ["city", "Unit price", "end", "user.id"].map((name) => ({ name, type: "string" }));
+
+/** Returns the statement with each name that is offered at its "|". @param {string} marked */
+function completed(marked) {
+  const sql = marked.replace("|", "");
+  const { from, to, names } = namesAt(sql, marked.indexOf("|"), vocabulary, columns);
+  return names.map(({ text }) => sql.slice(0, from) + text + sql.slice(to)).join(" / ");
+}
+
+test("a name is offered as SQL writes it", () => {
+  for (const [typed, expected] of [
+    ["FROM or|", "FROM orders / FROM 'order'"],
+    ["join cl| c", "join 'web-clicks' c"],
+    ["FROM shop.h|", "FROM 'shop:hours'"],
+    ["FROM 'sh|op' x", "FROM 'shop:hours' x"],
+    ["SELECT c|i, n", "SELECT city, n / SELECT 'web-clicks', n"],
+    ['sum("unit p|")', 'sum("Unit price")'],
+    ["o.e|", 'o."end"'],
+    ["'a' = us|", "'a' = user.id"],
+  ])
+    assert.equal(completed(typed), expected);
+});
+
+test("nothing is offered in text, in comments, or for what is complete", () => {
+  for (const typed of ["x = 'ci|'", "-- ci|", "FROM 'shop:hours'|", "FROM 'order' |", "city|", "a or|", "x = |", "1.|"])
+    assert.equal(completed(typed), "", typed);
+});
+
+test("a statement's sources are found in each spelling", () => {
+  assert.deepEqual(sourcesIn(`FROM Orders, shop."hours"`, vocabulary.sources), ["orders", "shop:hours"]);
+});
