@@ -79,7 +79,7 @@ func TestEveryResourceIsGuarded(t *testing.T) {
 		want(t, shared, r, 401, "", "Authorization: Bearer ")
 		if strings.HasPrefix(r, "GET /v1/pipelines/{name}/tables") || strings.HasSuffix(r, "/metrics") {
 			want(t, shared, r, 503, "the pipeline is starting", "Authorization: Bearer old")
-		} else if strings.HasPrefix(r, "GET /v1/query") {
+		} else if strings.HasPrefix(r, "GET /v1/query") && !strings.HasPrefix(r, "GET /v1/query/") {
 			want(t, shared, r, 501, "queries_off", "Authorization: Bearer old")
 		} else {
 			want(t, shared, r, 403, "only reads tables", "Authorization: Bearer new")

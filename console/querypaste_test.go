@@ -88,6 +88,7 @@ func TestCopiedPipelineDrawsTheFiguresOfItsQuery(t *testing.T) {
 		{"[line of revenue line of count()]", "source=sales", "by=city", "window=1h", revenue + ", count()", asLines},
 		{"[line of revenue]", "source=sales", "by=city", "window=1h", revenue, "order=revenue desc", "limit=2", asLines},
 		{"[bar of revenue]", "source=sales", "by=city", revenue, "order=revenue", "limit=2", `where=city != "${HOME}"`, asBars},
+		{"[line of revenue]", "source=sales", "by=city", "window=1h", revenue, "select=window_start, revenue", `axes={"x":"window_start","y":["revenue"]}`},
 		{"[number of revenue+n]", "source=sales", revenue + ", n: count()"},
 		{"[table of city+twice]", "source=sales", "select=city, twice: 2 * total"},
 		{"[bar of revenue]", "source=shop:hours", "by=city", revenue, asBars},

@@ -115,7 +115,7 @@ test("Explore", async (t) => {
     await page.goto(`${shop.url}/#/pipelines/shop?view=dashboard`);
     await tile(page, "more").getByText("2.00").waitFor();
     await tile(page, "roots").getByText("1 NaN or infinity not drawn").waitFor();
-    assert.equal(await bars(tile(page, "spans")), "Lima|1 min 3 s|San Fernando del Valle|0 µs");
+    assert.equal(await bars(tile(page, "spans")), "Lima|1 min 3 s|San Fernando del Valle|0 s");
     for (const full of [false, true]) {
       if (full) await page.getByRole("button", { name: "Full screen" }).click();
       const cut = await page

@@ -18,5 +18,5 @@ test("the numbers of a chart have the same decimal places", () => {
 // At a low rate the axis read "<0.1/s" five times.
 test("an axis has distinct labels", () => {
   assert.deepEqual(tickLabels(roundTicks(0, 0.08, 4), "/s"), ["0/s", "0.02/s", "0.04/s", "0.06/s", "0.08/s"]);
-  assert.deepEqual(tickLabels([0, 50e6, 100e6], MICROSECONDS), ["0", "50 s", "1 min 40 s"]);
+  assert.deepEqual(tickLabels([0, 50e6, 100e6], MICROSECONDS), ["0 s", "50 s", "1 min 40 s"]);
 });

@@ -30,7 +30,7 @@ export function compact(n) {
 export function quantity(value, unit = "", exact = false) {
   if (!isNumeric(value)) return plain(value ?? NONE);
   const n = Number(value);
-  if (unit === MICROSECONDS && Math.abs(n) >= 1000) return duration(n / 1e6);
+  if (unit === MICROSECONDS && (!n || Math.abs(n) >= 1000)) return duration(n / 1e6);
   let text = String(value);
   if (!exact && /\.\d{5}|e/i.test(text)) text = Math.abs(n) < 1 ? String(Number(n.toPrecision(3))) : n.toFixed(2);
   if (CURRENCY.test(unit) && /\.\d$/.test(text)) text += "0";

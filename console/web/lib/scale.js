@@ -24,7 +24,7 @@ export function roundTicks(min, max, count, minStep = 0) {
 
 /** Returns a different label for each of some round numbers. @param {number[]} ticks */
 export function tickLabels(ticks, unit = "") {
-  const durations = unit === MICROSECONDS ? ticks.map((at) => (at ? quantity(at, unit) : "0")) : [];
+  const durations = unit === MICROSECONDS ? ticks.map((at) => quantity(at, unit)) : [];
   return new Set(durations).size === ticks.length ? durations : ticks.map((at) => withUnit(compact(at), unit));
 }
 

@@ -216,7 +216,7 @@ func (w *pipelineWriter) aggregateText(config spec.Config) (text string) {
 // keyText returns the entries of a map for those columns of a table's key that the query does not select.
 func (w *pipelineWriter) keyText(selected question.Step) (text string) {
 	for i, column := range w.chain.Key {
-		if hidden := column - len(w.Schema().Columns); hidden >= 0 && !w.windows {
+		if hidden := column - len(w.Schema().Columns); hidden >= 0 {
 			name := w.chain.Table.Key[i]
 			for w.Schema().Index(name) >= 0 {
 				name += "_"

@@ -263,7 +263,7 @@ function tableColumn(field, i, key, format, zone) {
   /** @param {Row} row */
   function text({ values: { [i]: value } }) {
     if (value == null) return NONE;
-    if (field.type.startsWith("timestamp")) return clock(String(value), zone);
+    if (field.type.startsWith("timestamp")) return clock(String(value), zone).replace("UTC-", "UTC−"); // no line breaks at a minus
     return isNumber(field) && !key.includes(field.name) ? format(value) : plain(value);
   }
   return { ...fieldColumn(field, i), text, mono: false };
