@@ -191,7 +191,8 @@ func (p *Plan) spell(name, value string) string {
 	if name == "schema" && p.several {
 		value = p.name + "." + value
 	}
-	switch label := cmp.Or(formLabels[name], strings.ToUpper(name[:1])+strings.ReplaceAll(name[1:], "-", " ")); {
+	label := cmp.Or(formLabels[name], strings.ToUpper(name[:1])+strings.ReplaceAll(name[1:], "-", " "))
+	switch {
 	case p.env.Form && value == "":
 		return "“" + label + "”"
 	case p.env.Form:

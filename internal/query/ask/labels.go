@@ -49,7 +49,8 @@ func (r *run) label() {
 		"percentiles of more than 500 distinct values are estimates, within 1 %; exact_percentile(x, 50) keeps every value")
 	r.noteEstimates(answer, func(c lineage.Column) bool { return c.Distinct },
 		"approx_count_distinct is exact up to 128, and then usually within 2 %; count_distinct keeps every value")
-	if r.summary.Durations = r.shown(answer, func(c lineage.Column) bool { return c.Duration }); len(r.summary.Durations) > 0 {
+	r.summary.Durations = r.shown(answer, func(c lineage.Column) bool { return c.Duration })
+	if len(r.summary.Durations) > 0 && r.env.Session == nil { // PostgreSQL's clients get intervals
 		r.note("durations are numbers of microseconds: " + strings.Join(r.summary.Durations, ", "))
 	}
 	r.summary.Range.ByClock = answer[lineage.Rows].ByClock
