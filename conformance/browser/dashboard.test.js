@@ -142,7 +142,7 @@ test("a dashboard takes a second question", async (t) => {
     await worker.stop("SIGINT");
     await start([...run, "--admin-listen", new URL(worker.url).host]);
     await page.goto(address);
-    await says("copied_bar", /(Since .*:00 UTC|Last 7 days).*\s31\s/s);
+    await says("copied", /(Since .*:00 UTC|Last 7 days).*\s31\s/s);
     await sumIs(250);
   });
 
