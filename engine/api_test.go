@@ -19,7 +19,7 @@ func TestAliasedAPI(t *testing.T) {
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},
 		ErrorFilter{}, ErrorReplay{}, ErrorCount{}, ErrorEffect{}, ErrorOutcomes{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
-		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{}, Migration{},
+		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{}, Migration{}, EmptyTopic{},
 		RewindPlan{}, RewindEffect{},
 	} {
 		typ := reflect.TypeOf(v)

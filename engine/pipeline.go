@@ -101,6 +101,7 @@ type Pipeline struct {
 	intakes    *intake.Set
 	streams    *streamCheck
 	membership atomic.Pointer[groupMembership] // the latest
+	observer   atomic.Pointer[Observer]        // of Overview; nil before its first call
 	rebuilding atomic.Bool                     // see runner.rebuilding
 
 	reporter *statuslog.Reporter // belongs to the latest Run; only that run's goroutines use it

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log/client"
 )
@@ -78,6 +79,11 @@ func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
 	self := statuslog.Report{Worker: o.Worker, Version: s.Version, Build: statuslog.Build(), Console: o.Console, File: o.File}
 	self.Host, _ = os.Hostname() // the host and the directory are optional in a report
 	self.Dir, _ = filepath.Abs(o.Dir)
+	for _, f := range s.Plan.Sources {
+		for _, topic := range connector.LogTopics(f.Head.Source).Names() {
+			self.Topics = append(self.Topics, statuslog.NamedTopic{Source: f.Head.Name, Topic: topic})
+		}
+	}
 	described, err := outputs.Of(o.Graph).Encode()
 	if err != nil {
 		s.Logger.Warn("queries and dashboards will not find this pipeline's sinks", "error", err)

@@ -18,6 +18,8 @@ type (
 	ShardOverview = overview.Shard
 	// WorkerOverview is one worker of an Overview.
 	WorkerOverview = overview.Worker
+	// EmptyTopic is a topic that a source names, and that has never had a record.
+	EmptyTopic = overview.EmptyTopic
 	// LastError is the last error that has ended a run, kept a run from starting, or caused a retry.
 	LastError = overview.LastError
 )
@@ -46,6 +48,14 @@ func (p *Pipeline) Observe() *Observer {
 // shards of a distributed pipeline, it also needs read on the topics NAME.splits and NAME.shards.
 func (o *Observer) Overview(ctx context.Context, cluster client.Cluster) (Overview, error) {
 	return o.inner.Overview(ctx, client.New(cluster, client.Options{}))
+}
+
+// Overview describes the whole pipeline with this worker's rights, as the observer of Observe does.
+func (p *Pipeline) Overview(ctx context.Context) (Overview, error) {
+	if p.observer.Load() == nil {
+		p.observer.CompareAndSwap(nil, p.Observe())
+	}
+	return p.observer.Load().Overview(ctx, p.options.Cluster)
 }
 
 // Version returns the version that an Overview shows for workers that run the graph.

@@ -75,6 +75,19 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="MillracePipelineTableSuspended", pipeline="sick"}', value: 1}
+  # Results that wait, and a misspelt topic. A short wait and a producer that starts late are normal.
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_pipeline_stalled_seconds{pipeline="healthy", node="in"}', values: 0+0x14 40}
+      - {series: 'millrace_pipeline_empty_topic{pipeline="healthy", node="in"}', values: 1+0x5 0+0x9}
+      - {series: 'millrace_pipeline_stalled_seconds{pipeline="waiting", node="in"}', values: 30+60x13 stale 930}
+      - {series: 'millrace_pipeline_empty_topic{pipeline="misspelt", node="in"}', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="MillracePipelineResultsWait", pipeline="waiting"}', value: 1}
+          - {labels: '{alertname="MillracePipelineTopicEmpty", pipeline="misspelt"}', value: 1}
   # The tier: a short outage and a lag of an hour are normal.
   - interval: 1m
     input_series:

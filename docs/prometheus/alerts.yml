@@ -178,6 +178,17 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $labels.pipeline }} has input waiting but commits nothing: millrace pipeline status names an open transaction, and its console shows which node is busy"
+      - alert: MillracePipelineResultsWait
+        # The metric is absent from a scrape for which the log was too slow.
+        expr: last_over_time(millrace_pipeline_stalled_seconds[2m]) > 0
+        for: 2m
+        annotations:
+          summary: "results of {{ $labels.pipeline }} have waited {{ $value | humanizeDuration }} for source {{ $labels.node }}, while input keeps coming: millrace pipeline status has the cause and the remedy"
+      - alert: MillracePipelineTopicEmpty
+        expr: last_over_time(millrace_pipeline_empty_topic[2m]) == 1
+        for: 10m
+        annotations:
+          summary: "source {{ $labels.node }} of {{ $labels.pipeline }} reads a topic that has never had a record: check the name that millrace pipeline status shows, and the topic's producer"
       - alert: MillracePipelineLagGrows
         expr: >-
           millrace_pipeline_lag_seconds > 60 and deriv(millrace_pipeline_lag_seconds[10m]) > 0

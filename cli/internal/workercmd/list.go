@@ -89,11 +89,17 @@ func printList(t *term.Terminal, output string, all []pipeview.Pipeline) error {
 	var notes []string
 	for _, p := range all {
 		rows = append(rows, []string{
-			p.Name, string(p.State), age(p.Since), cmp.Or(p.Version, none), workerCount(p),
+			p.Name, statusCell(p), age(p.Since), cmp.Or(p.Version, none), workerCount(p),
 			count(p.RowsIn), count(p.RowsOut), count(p.LagRows), count(p.Late), count(p.Errors), shortError(p),
 		})
 		if p.Pause != nil {
 			notes = append(notes, p.Name+": "+pauseNote(p))
+		}
+		for _, d := range p.Stalls() {
+			notes = append(notes, p.Name+": "+d.Text)
+		}
+		for _, empty := range p.EmptyTopics {
+			notes = append(notes, p.Name+": "+empty.Text)
 		}
 		if p.Warning != "" {
 			notes = append(notes, p.Name+": "+p.Warning)
@@ -106,6 +112,17 @@ func printList(t *term.Terminal, output string, all []pipeview.Pipeline) error {
 		fmt.Fprintln(t.Errors(), term.Printable(note))
 	}
 	return nil
+}
+
+// statusCell adds to the status what keeps a running pipeline from writing.
+func statusCell(p pipeview.Pipeline) string {
+	switch {
+	case len(p.Stalls()) > 0:
+		return string(p.State) + " (results wait)"
+	case len(p.EmptyTopics) > 0:
+		return string(p.State) + " (empty topic)"
+	}
+	return string(p.State)
 }
 
 // workerCount does not claim that a held pipeline has no workers: they wait outside the group.

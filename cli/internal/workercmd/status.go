@@ -163,6 +163,9 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 	for _, d := range p.Delays {
 		lines = append(lines, d.Text)
 	}
+	for _, t := range p.EmptyTopics {
+		lines = append(lines, t.Text)
+	}
 	for _, m := range p.Migrations {
 		lines = append(lines, m.Text)
 	}

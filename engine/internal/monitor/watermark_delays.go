@@ -12,7 +12,16 @@ import (
 // AheadFix is the advice for rows that are dated ahead, and so move no watermark.
 const AheadFix = "correct the producer's clock or time zone; if the rows are dated ahead on purpose, set `max_ahead: unlimited` in event_time"
 
-// Delay says why results that are due wait for the watermark of a source. It is no fault.
+const (
+	// stallAfter is how long input must have kept coming for a result that is due, before its delay is a stall.
+	stallAfter = 30 * time.Second
+	// inputPause is the longest gap in input that still counts as coming.
+	inputPause = 5 * time.Minute
+	// promptIdle is the longest event_time.idle for which a quiet partition's wait is left to end by itself.
+	promptIdle = time.Minute
+)
+
+// Delay says why results that are due wait for the watermark of a source. It is no fault unless it is Stalled.
 type Delay struct {
 	Source    string
 	Partition string // the partition or file that holds the watermark back; "" if the whole source is silent
@@ -22,12 +31,14 @@ type Delay struct {
 	For       time.Duration
 	Reason    string // what the results wait for, in words
 	Fix       string // what the user can do to end the delay
+	Stalled   bool   // the results have waited long, while the operator's input kept coming
 }
 
 // delays returns the longest delay of each source.
 func (f WatermarkStatus) delays(now time.Time) (all []Delay) {
 	for _, n := range f.Needs {
 		if d := delayOf(f.Sources[n.Source], n, f.overdue(n.Operator, now), now); d.For >= eventtime.ShortestDelay {
+			d.Stalled = f.stalls(d, now)
 			all = append(all, d)
 		}
 	}
@@ -41,12 +52,25 @@ func (f WatermarkStatus) delays(now time.Time) (all []Delay) {
 		d := transactionDelay(source, t, now)
 		ofSource := func(other Delay) bool { return other.Source == source }
 		if i := slices.IndexFunc(all, ofSource); i >= 0 {
-			d.Operator = all[i].Operator
+			d.Operator, d.Stalled = all[i].Operator, f.stalls(Delay{Operator: all[i].Operator, For: d.For}, now)
 		}
 		all = append(slices.DeleteFunc(all, ofSource), d) // the partition only seems to have a backlog
 	}
 	slices.SortStableFunc(all, func(a, b Delay) int { return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(b.For, a.For)) })
 	return slices.CompactFunc(all, func(a, b Delay) bool { return a.Source == b.Source })
+}
+
+// stalls reports whether input has kept coming for stallAfter while d's results were due. A backlog is lag, and
+// results that trail an idle partition do flow, as late as the file asks.
+func (f WatermarkStatus) stalls(d Delay, now time.Time) bool {
+	cause, idle := eventtime.Cause(d.Cause), f.Sources[d.Source].Idle
+	if cause == eventtime.Backlog || cause == eventtime.IdleSplit || cause == eventtime.QuietSplit && idle > 0 && idle <= promptIdle {
+		return false
+	}
+	return slices.ContainsFunc(f.Needs, func(n Need) bool {
+		silent := now.Sub(f.Sources[n.Source].LastRow)
+		return n.Operator == d.Operator && silent < inputPause && d.For-silent >= stallAfter
+	})
 }
 
 // overdue returns how long ago an operator's next result became due, measured by whichever of its sources is furthest

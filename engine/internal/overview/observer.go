@@ -101,6 +101,9 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	f.now = time.Now()
 	all := f.overview()
 	all.Warning = warning
+	if all.EmptyTopics, err = f.emptyTopics(ctx, c, all); err != nil {
+		return Overview{}, err
+	}
 	if o.own != nil {
 		all.Stats = nil
 	}

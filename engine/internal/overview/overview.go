@@ -53,6 +53,8 @@ type Overview struct {
 	Losses []monitor.Loss
 	// Suspended lists the suspended tables that the worker with shard 0 has last reported.
 	Suspended []monitor.SuspendedTable
+	// EmptyTopics is set once the pipeline has been running for 30 seconds.
+	EmptyTopics []EmptyTopic
 	// Pause is set while a pause is ordered, also before the workers have paused and after they have failed.
 	Pause *PauseInfo
 	// Held is set if Pause describes a hold. Workers then wait outside the group, and are not in Workers.

@@ -43,6 +43,8 @@ type Report struct {
 	File    string `json:"file,omitempty"`
 	Dir     string `json:"dir,omitempty"`
 
+	Topics []NamedTopic `json:"topics,omitempty"`
+
 	Began int64 `json:"began"`        // the sequence number of the run's last joining of the group
 	Led   int64 `json:"led,omitzero"` // the sequence number of the last time that the run got shard 0
 
@@ -54,6 +56,12 @@ type Report struct {
 	Suspended []monitor.SuspendedTable `json:"suspended,omitempty"` // see abridge
 
 	Place `json:"-"`
+}
+
+// NamedTopic is a topic that a source reads by name, and not by a pattern.
+type NamedTopic struct {
+	Source string `json:"source"`
+	Topic  string `json:"topic"`
 }
 
 // Failure is a pipeline's last error.

@@ -2,6 +2,7 @@
 package pipemetrics
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"time"
@@ -34,6 +35,7 @@ type collector struct {
 type Worker interface {
 	Stats() engine.Stats
 	ShardStats() map[int]engine.Stats
+	Overview(context.Context) (engine.Overview, error)
 }
 
 // New returns a collector for a worker of the pipeline g.
@@ -42,7 +44,7 @@ func New(g *dsl.Graph, w Worker) prometheus.Collector { return collector{g, w, g
 // Describe implements prometheus.Collector.
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, f := range families {
-		if c.byShard && !slices.Contains([]*family{status, epoch, suspended, tableSuspended}, f) {
+		if c.byShard && !slices.Contains([]*family{status, epoch, suspended, tableSuspended, stalled, emptyTopic}, f) {
 			ch <- f.shardDesc
 		} else {
 			ch <- f.desc
@@ -62,11 +64,18 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	emitter{ch, []string{name}, ""}.value(epoch, float64(s.Epoch))
 	c.collectSuspended(ch, s.Suspended)
+	shards := map[int]engine.Stats{0: s}
+	if c.byShard {
+		shards = c.worker.ShardStats()
+	}
+	if shards[0].Status == engine.StatusRunning { // one worker speaks for all
+		c.collectStalls(ch, s)
+	}
 	if !c.byShard {
 		c.collectShard(ch, "", s)
 		return
 	}
-	for k, s := range c.worker.ShardStats() {
+	for k, s := range shards {
 		c.collectShard(ch, strconv.Itoa(k), s)
 	}
 }
@@ -224,6 +233,8 @@ var (
 	restoreLeft    = ofPipeline(gauge, "restore_remaining_records", "About how many changelog records a restore has yet to read; 0 if none is running.")
 	suspended      = ofPipeline(gauge, "suspended_tables", "Tables that the copy of a database has suspended.")
 	tableSuspended = ofPipeline(gauge, "table_suspended", "1 for a suspended table; absent for the others.", "table")
+	stalled        = ofPipeline(gauge, "stalled_seconds", "How long results have waited for a source while input kept coming; 0 unless they are stalled. Only the worker that runs shard 0 has it.", "node")
+	emptyTopic     = ofPipeline(gauge, "empty_topic", "1 if a topic that the source names has never had a record, otherwise 0. Only the worker that runs shard 0 has it.", "node")
 
 	rowsIn        = ofNode(counter, "rows_in_total", "Rows that the component received or read.")
 	rowsOut       = ofNode(counter, "rows_out_total", "Rows that a source or operator emitted, without late and failed ones.")

@@ -1,6 +1,7 @@
 package pipemetrics
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -26,6 +27,10 @@ type worker map[int]engine.Stats
 
 func (w worker) Stats() engine.Stats              { return w[0] }
 func (w worker) ShardStats() map[int]engine.Stats { return w }
+
+func (w worker) Overview(context.Context) (engine.Overview, error) {
+	return engine.Overview{EmptyTopics: []engine.EmptyTopic{{Source: "in", Topic: "misspelt"}}}, nil
+}
 
 func TestShardLabel(t *testing.T) {
 	g := &dsl.Graph{Name: "p", Nodes: []*dsl.Node{{}}, Options: dsl.Options{Workers: 4}}
@@ -58,6 +63,7 @@ func TestScrape(t *testing.T) {
 			EpochDurations:  engine.Histogram{Count: 6, Sum: 7 * s, Buckets: []engine.Bucket{{UpTo: s, Count: 5}}},
 			CommitDurations: engine.Histogram{Count: 6, Sum: s},
 			Counters:        map[string]map[string]int64{"in": {"skipped": 32}},
+			Delays:          []engine.Delay{{Source: "in", For: 35 * s, Stalled: true}},
 			Suspended:       []engine.SuspendedTable{{Node: "in", Table: "public.logs"}, {Node: "sums", Table: "public.logs"}},
 			Nodes: []engine.NodeStats{
 				{Name: "in", Kind: dsl.Source, In: 10, Out: 11, BytesIn: 12, BytesOut: 13, Errors: 14, Lag: engine.Lag{Known: true, Rows: 15, Time: 16 * s}, Watermark: time.Now().Add(-17 * s)},

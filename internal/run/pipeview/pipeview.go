@@ -41,6 +41,7 @@ type Pipeline struct {
 	Losses      []Loss           `json:"losses,omitempty"`
 	Suspended   []SuspendedTable `json:"suspended_tables,omitempty"`
 	Delays      []Delay          `json:"delays,omitempty"`
+	EmptyTopics []EmptyTopic     `json:"empty_topics,omitempty"`
 	Migrations  []Migration      `json:"migrations,omitempty"`
 	History     []Point          `json:"history"`
 	Nodes       []Node           `json:"nodes,omitempty"`
@@ -86,6 +87,7 @@ type Delay struct {
 	Seconds   float64 `json:"seconds"`
 	Fix       string  `json:"fix"`
 	Text      string  `json:"text"` // with all of those
+	Stalled   bool    `json:"stalled,omitempty"`
 }
 
 // Pause is the JSON of an engine.PauseInfo.
@@ -155,7 +157,7 @@ func Of(name string, o engine.Overview) Pipeline {
 	p := Pipeline{
 		Name: name, State: o.Status, Epoch: o.Epoch, LastCommit: Time(o.LastCommit), Watermark: Time(o.Watermark),
 		History: []Point{}, Sharing: SharingOf(o), Since: Time(o.Since), Version: o.Version, Warning: o.Warning, Losses: LossesOf(o.Losses),
-		Suspended: SuspendedOf(o.Suspended),
+		Suspended: SuspendedOf(o.Suspended), EmptyTopics: emptyTopicsOf(o.EmptyTopics),
 	}
 	if e := o.LastError; e.Text != "" {
 		p.LastError = &LastError{e.Text, e.Worker, Time(e.At), e.Refused}
@@ -210,7 +212,7 @@ func DelaysOf(delays []engine.Delay) (all []Delay) {
 		if d.Operator == "" {
 			text = fmt.Sprintf("input has waited %v for %s; %s", waited, d.Reason, d.Fix)
 		}
-		all = append(all, Delay{d.Source, d.Partition, d.Operator, d.Cause, d.Writer, waited.Seconds(), d.Fix, text})
+		all = append(all, Delay{d.Source, d.Partition, d.Operator, d.Cause, d.Writer, waited.Seconds(), d.Fix, text, d.Stalled})
 	}
 	return all
 }
