@@ -25,6 +25,9 @@ func want(t *testing.T, c *Console, request string, status int, text string, hea
 	if !strings.HasPrefix(policy, "default-src 'self';") || !strings.Contains(policy, "frame-ancestors 'none'") || w.Header().Get("X-Content-Type-Options") != "nosniff" {
 		t.Errorf("%.80s: headers %v", request, w.Header())
 	}
+	if strings.Contains(policy, "connect-src") != (r.URL.Path == "/lib/probe.js") {
+		t.Errorf("%.80s: only the probe may connect to other origins, but the policy is %s", request, policy)
+	}
 	return w
 }
 

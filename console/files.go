@@ -41,6 +41,9 @@ func servePage(w http.ResponseWriter, r *http.Request) {
 		refuseMethod(w, r, http.MethodGet)
 		return
 	}
+	if r.URL.Path == "/lib/probe.js" { // it alone may connect to other consoles; a web worker has the policy of its own file
+		w.Header().Set("Content-Security-Policy", w.Header().Get("Content-Security-Policy")+"; connect-src http: https:")
+	}
 	serveFile(w, r, "web/"+cmp.Or(r.URL.Path[1:], "index.html"))
 }
 

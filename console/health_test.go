@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -166,5 +167,23 @@ func TestHealthWarnsOfAHold(t *testing.T) {
 	r := healthOf(s)
 	if p := r.Problems; len(p) != 1 || len(r.Paused) > 0 || p[0].Kind != "pipeline_held" || p[0].Cause != "a rewind, begun by ann" || !strings.Contains(p[0].Advice, "repeat it") {
 		t.Errorf("%+v", r)
+	}
+}
+
+// A frozen worker paused its pipeline when it woke, long after the page had given up.
+func TestAnActionIsRefusedAfterItsDeadline(t *testing.T) {
+	s, _ := startShop(t)
+	var session struct{ Time time.Time }
+	s.Get("/v1/session", &session)
+	pause := func(deadline string) (p api.Problem) {
+		p.Status = s.With(api.DeadlineHeader, deadline).Do(http.MethodPost, "/v1/pipelines/shop/pause", nil, &p)
+		return p
+	}
+	if late, invalid := pause(session.Time.Format(time.RFC3339Nano)), pause("soon"); late.Code != "expired" || invalid.Status != 400 {
+		t.Errorf("late: %+v; invalid: %+v", late, invalid)
+	}
+	want(t, s, "/shop", 200, `!"pause"`)
+	if p := pause(session.Time.Add(time.Hour).Format(time.RFC3339)); p.Status != 204 {
+		t.Errorf("in time: %+v", p)
 	}
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -60,7 +59,11 @@ func (c *Console) withLog(serve func(http.ResponseWriter, *http.Request, *gatedL
 
 // serveResource authenticates the caller and runs a route with the caller's rights.
 func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gatedLog, route api.Route) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	ctx, cancel, err := api.WithDeadline(r, requestTimeout)
+	if err != nil {
+		api.Fail(w, err)
+		return
+	}
 	defer cancel()
 	bounded := r.WithContext(ctx)
 	caller, err := l.gate.Identify(bounded)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
@@ -22,6 +23,8 @@ type session struct {
 	Version       string `json:"version"`
 	Command       string `json:"command"`
 	Queries       bool   `json:"queries"`
+	// Time is the clock by which a caller sets api.DeadlineHeader.
+	Time time.Time `json:"time"`
 }
 
 // getSession succeeds without a login too, because browsers log every 401 as an error.
@@ -64,7 +67,7 @@ func (c *Console) describeSession(r *http.Request, l *gatedLog, caller access.Ca
 	}
 	return session{
 		Login: l.gate.Method(r), CanLogIn: l.Authenticate != nil, Authenticated: caller.Valid != nil, Principal: caller.Principal,
-		Version: c.options.Version, Command: command, Queries: c.queries.Runner != nil,
+		Version: c.options.Version, Command: command, Queries: c.queries.Runner != nil, Time: time.Now().UTC().Truncate(time.Millisecond),
 	}
 }
 

@@ -1,7 +1,7 @@
 // The shell: the session, the masthead and the state of the connection. routes.js lists the pages.
 
 import { decode } from "./lib/address.js";
-import { ApiError, connection, poll, send, server, url } from "./lib/api.js";
+import { ApiError, connection, PROMPT_MS, poll, send, server, url } from "./lib/api.js";
 import { fill, h, patch } from "./lib/dom.js";
 import { time } from "./lib/format.js";
 import { href, Router } from "./lib/router.js";
@@ -27,6 +27,10 @@ const router = new Router(main, { routes, unknown: unknownPage, failure: failedP
 
 /** @type {Session | undefined} */
 let session;
+let watching = new AbortController();
+let heardAt = Date.now();
+/** Tells the other tabs of a logout. A hidden one would not ask. */
+const otherTabs = new BroadcastChannel(`logout ${location.pathname}`);
 
 /** Shows what the address and the session call for. */
 function navigate() {
@@ -45,9 +49,26 @@ function askLogin(login, token) {
 /** @param {Session | undefined} next undefined asks the server */
 function enter(next) {
   session = next;
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  document.title = "Millrace";
+  watching.abort();
+  watching = new AbortController();
+  if (next) watch(next, watching.signal);
   server.queries = Boolean(next?.queries);
   server.needsLogin = next?.login !== "none";
   navigate();
+}
+
+/**
+ * Keeps asking for the session, so that even a page that asks nothing itself notices a silent server and the end of
+ * its login. That takes no request to the log.
+ * @param {Session} shown @param {AbortSignal} signal
+ */
+function watch(shown, signal) {
+  /** @param {Session} now */
+  const compare = (now) =>
+    shown.authenticated && (!now.authenticated || now.principal !== shown.principal) && enter(now);
+  poll(url(["session"]), signal, compare, { silentMs: PROMPT_MS });
 }
 
 /**
@@ -60,12 +81,13 @@ function connect({ root, signal }, token) {
     if (answer.authenticated || !token) enter(answer);
     else askLogin(answer.login, token);
   }
-  poll(url(["session"]), signal, answered, { onError: (error) => patch(root, failedPage(error)) });
+  poll(url(["session"]), signal, answered, { silentMs: PROMPT_MS, onError: (error) => patch(root, failedPage(error)) });
 }
 
 async function logOut() {
   try {
     await send("DELETE", url(["session"]));
+    otherTabs.postMessage(null);
     enter(undefined);
   } catch (error) {
     fill(banner, failure(error));
@@ -103,10 +125,14 @@ function failedPage(error) {
 
 /** @param {boolean} reachable */
 function showConnection(reachable) {
-  if (reachable) fill(banner);
+  const known = document.body.classList.contains("disconnected");
   document.body.classList.toggle("disconnected", !reachable);
-  if (reachable || banner.firstChild) return;
-  const text = ` Millrace has not answered since ${time(Date.now()).slice(-8)} UTC. The page continues when it is back.`;
+  if (reachable) {
+    heardAt = server.now();
+    fill(banner);
+  }
+  if (reachable || known) return;
+  const text = ` Millrace has not answered since ${time(heardAt).slice(-8)} UTC, so this page is out of date. It continues when Millrace is back.`;
   fill(banner, notice("warn", h("b", null, "Disconnected."), text));
 }
 
@@ -122,6 +148,7 @@ function focusSearch(event) {
 connection.addEventListener("reachable", () => showConnection(true));
 connection.addEventListener("unreachable", () => showConnection(false));
 connection.addEventListener("unauthorized", () => session?.authenticated && enter(undefined));
+otherTabs.addEventListener("message", () => session?.authenticated && enter(undefined));
 // A link to the current address changes no hash, but must still lead out of the login form or an error.
 nav.addEventListener(
   "click",

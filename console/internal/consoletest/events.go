@@ -14,6 +14,7 @@ type Events struct {
 	t       testing.TB
 	request *http.Request
 	lines   *bufio.Reader
+	body    io.Closer
 }
 
 // Events opens a stream, which closes with the test.
@@ -25,8 +26,19 @@ func (s *Server) Events(path string) *Events {
 		body, _ := io.ReadAll(resp.Body)
 		s.t.Fatalf("GET %s is no stream: %s", path, body)
 	}
-	return &Events{s.t, resp.Request, bufio.NewReader(resp.Body)}
+	return &Events{s.t, resp.Request, bufio.NewReader(resp.Body), resp.Body}
 }
+
+// IsStream reports whether the caller gets a stream at path, and not a refusal.
+func (s *Server) IsStream(path string) bool {
+	s.t.Helper()
+	resp := s.open(http.MethodGet, path, nil)
+	defer resp.Body.Close()
+	return resp.Header.Get("Content-Type") == "text/event-stream"
+}
+
+// Close closes the stream before the test ends.
+func (e *Events) Close() { _ = e.body.Close() }
 
 // Next returns the next event's name and data.
 func (e *Events) Next() (string, []byte) {

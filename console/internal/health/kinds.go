@@ -19,6 +19,8 @@ const (
 	waiting        = "pipeline_waiting"
 	refused        = "version_refused"
 	lagging        = "pipeline_lagging"
+	stalled        = "results_waiting"
+	emptyTopic     = "topic_empty"
 	suspended      = "tables_suspended"
 	losing         = "rows_lost"
 	clockAhead     = "time_ahead"
@@ -76,6 +78,10 @@ var kinds = []kind{
 		advice: "Start the nodes that are down; replicas then catch up by themselves. Stop no other node meanwhile."},
 	{name: refused, severity: warning, many: "New versions of %d pipelines were refused",
 		advice: "The earlier version still applies. Correct the file, check it with `millrace plan`, and deploy it again."},
+	{name: emptyTopic, severity: warning, many: "%d pipelines read a topic that has never had a record",
+		advice: "If the name is misspelt, correct the pipeline's file and run it again. Otherwise this ends with the first record."},
+	{name: stalled, severity: warning, many: "The results of %d pipelines wait, while input keeps coming",
+		advice: "Check what writes that source, or apply the remedy above. Nothing is lost: the results follow when the wait ends."},
 	{name: suspended, severity: warning, many: "%d pipelines have suspended tables",
 		advice: "Each copy keeps its last state until its remedy is applied. A restart tries all of them again at once."},
 	{name: losing, severity: warning, many: "%d pipelines have lost rows",

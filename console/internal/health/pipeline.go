@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +33,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	add := func(kind, title, cause string, since time.Time) {
 		r.add(Problem{
 			Kind: kind, Title: fmt.Sprintf(title, p.Name), Cause: cause, Since: since, Link: "#/pipelines/" + url.PathEscape(p.Name),
-			Pipelines: []string{p.Name}, subject: p.Name, estimated: kind == lagging || kind == waiting,
+			Pipelines: []string{p.Name}, subject: p.Name, estimated: kind == lagging || kind == waiting || kind == stalled,
 		})
 	}
 	if e := p.LastError; e != nil && e.Refused {
@@ -53,8 +54,15 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 		age := time.Duration(*p.LagSeconds) * time.Second
 		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s%s", *p.LagRows, age, trend, openTransactions(p)), before(r.Checked, *p.LagSeconds))
 	}
+	if stalls := p.Stalls(); len(stalls) > 0 {
+		longest := slices.MaxFunc(stalls, func(a, b pipeview.Delay) int { return cmp.Compare(a.Seconds, b.Seconds) })
+		add(stalled, "The results of pipeline %s wait, while input keeps coming", lines(stalls, func(d pipeview.Delay) string { return d.Text }), before(r.Checked, longest.Seconds))
+	}
+	if len(p.EmptyTopics) > 0 {
+		add(emptyTopic, "Pipeline %s reads a topic that has never had a record", lines(p.EmptyTopics, func(t pipeview.EmptyTopic) string { return t.Text }), p.Since)
+	}
 	if len(p.Suspended) > 0 {
-		add(suspended, "Pipeline %s has suspended tables", suspensions(p), time.Time{})
+		add(suspended, "Pipeline %s has suspended tables", lines(p.Suspended, func(t pipeview.SuspendedTable) string { return t.Text }), time.Time{})
 		r.Problems[len(r.Problems)-1].Tables = p.Suspended
 	}
 	r.checkLosses(p)
@@ -78,13 +86,13 @@ func openTransactions(p pipeview.Pipeline) (lines string) {
 	return lines
 }
 
-// suspensions returns a line for each suspended table.
-func suspensions(p pipeview.Pipeline) string {
-	var lines []string
-	for _, t := range p.Suspended {
-		lines = append(lines, t.Text)
+// lines returns a line for each item.
+func lines[T any](items []T, text func(T) string) string {
+	var all []string
+	for _, item := range items {
+		all = append(all, text(item))
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(all, "\n")
 }
 
 // awaited names the shards that hold up the others, and their workers.

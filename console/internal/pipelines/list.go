@@ -107,6 +107,10 @@ func withReports(own, logged Pipeline) Pipeline {
 	own.Version = logged.Version
 	own.LastError = logged.LastError
 	own.Pause = logged.Pause
+	own.EmptyTopics = logged.EmptyTopics
+	if own.Delays == nil && own.State == engine.StatusRunning { // the caller may read the reports, but not the rows
+		own.Delays = logged.Delays
+	}
 	if logged.State != StatusUnknown {
 		own.Warning = cmp.Or(own.Warning, logged.Warning)
 	}

@@ -91,7 +91,7 @@ func activeWorker(r *api.Request) *api.Worker {
 	}
 	group, _ := view.Group(ctx, name) // the members are enough
 	for _, m := range group.Members {
-		if m.InstanceID != nil && len(m.Assigned[name+topicname.SplitsSuffix]) > 0 {
+		if m.InstanceID != nil && len(m.Assigned[name+topicname.SplitsSuffix])+m.Hidden > 0 {
 			return &api.Worker{Name: strings.TrimPrefix(*m.InstanceID, name+"/"), Host: strings.TrimPrefix(m.Host, "/")}
 		}
 	}

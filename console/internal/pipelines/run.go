@@ -91,8 +91,12 @@ func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, e
 	p.Warning = ""
 	p.Losses = nil
 	p.Suspended = nil
+	p.Delays = nil // they name partitions, files and other pipelines
 	for i := range p.Nodes {
 		p.Nodes[i].LastError = ""
+		if p.Nodes[i].Outage != "" { // its cause can name a topic
+			p.Nodes[i].Outage = p.Nodes[i].ID + " is unavailable; the cause needs read on the pipeline's topics"
+		}
 	}
 	return p, nil
 }

@@ -40,7 +40,6 @@ import { lossText, moment, withCode } from "./pipeline/status.js";
  */
 
 const EVERY_MS = 2000;
-const STALE_MS = 15_000; // a check takes at most about ten seconds, even if no broker answers
 
 /** @type {Health | undefined} what homePage has found, so that healthPage need not wait for it again */
 let handedOver;
@@ -67,13 +66,10 @@ export function healthPage({ root, signal }) {
   const [problems, paused, losses, unchecked] = [h("div", { class: "stack" }), h("div"), h("div"), h("div")];
   /** @type {Health | undefined} */
   let last;
-  let watchdog = setTimeout(doubt, STALE_MS);
 
   /** @param {Health} health */
   function show(health) {
     last = health;
-    clearTimeout(watchdog);
-    watchdog = setTimeout(doubt, STALE_MS);
     setText(checked, `Checked at ${time(health.checked).slice(-8)} UTC`);
     patch(verdict, judge(health));
     patch(
@@ -84,7 +80,8 @@ export function healthPage({ root, signal }) {
     patch(losses, health.losses.length > 0 && section("Small or past losses", ...health.losses.map(lossCard)));
     patch(
       unchecked,
-      health.unchecked.length > 0 && section("Not checked", notice("warn", health.unchecked.map(sentence).join("\n"))),
+      health.unchecked.length > 0 &&
+        section("Not checked", notice("warn", withCode(health.unchecked.map(sentence).join("\n")))),
     );
   }
 
@@ -97,7 +94,6 @@ export function healthPage({ root, signal }) {
 
   fill(root, header({ title: "Health", actions: checked }), verdict, problems, paused, losses, unchecked);
   connection.addEventListener("unreachable", doubt, { signal });
-  signal.addEventListener("abort", () => clearTimeout(watchdog));
   if (handedOver) show(handedOver);
   handedOver = undefined;
   poll(url(["health"]), signal, show, { everyMs: EVERY_MS, onError: doubt });
@@ -140,29 +136,29 @@ function problemCard(problem, now) {
   const tables = problem.tables?.flatMap(({ node, table, reason, fix }) => [
     h("dt", { class: "subject" }, "Table"),
     h("dd", { class: "subject" }, h("strong", null, table), h("span", { class: "muted" }, ` in ${node}`)),
-    ...row("Cause", reason),
-    ...row("What to do", fix ? remedy(fix) : advice),
+    ...row("Cause", withCode(reason)),
+    ...row("What to do", fix ? remedy(fix) : withCode(advice)),
   ]);
   return h(
     "article",
     { class: `card problem ${tone}` },
-    h("div", { class: "toolbar" }, badge(severity, tone), h("h3", null, h("a", { href: link }, title))),
+    h("div", { class: "toolbar" }, badge(severity, tone), h("h3", null, h("a", { href: link }, withCode(title)))),
     h(
       "dl",
       { class: "facts" },
       row(noticed ? "First seen" : kind === "pipeline_lost" ? "Last seen" : "Since", moment(since), age),
       names.length > 1 && row("Pipelines", h("span", { class: "links" }, names)),
-      tables ?? (cause && row("Cause", h("span", { class: "cause" }, cause))),
+      tables ?? (cause && row("Cause", h("span", { class: "cause" }, withCode(cause)))),
       !tables && row("What to do", withCode(advice)),
     ),
-    tables && h("p", { class: "muted" }, advice),
+    tables && h("p", { class: "muted" }, withCode(advice)),
   );
 }
 
 /** Sets apart the statement or command with which a remedy ends. @param {string} fix */
 function remedy(fix) {
   const at = fix.search(/(?<=^|: )(?:[A-Z]{3,}|millrace) /);
-  return at < 0 ? fix : [fix.slice(0, at), codeBlock(fix.slice(at))];
+  return at < 0 ? withCode(fix) : [...withCode(fix.slice(0, at)), codeBlock(fix.slice(at))];
 }
 
 /** @param {Health["paused"][0]} paused */

@@ -1,6 +1,9 @@
-import { fill, h } from "../lib/dom.js";
+import { prepareAction } from "../lib/api.js";
+import { fill, h, set } from "../lib/dom.js";
 import { codeBlock } from "./json.js";
 import { button, failure } from "./parts.js";
+
+/** @typedef {(address: string, body?: unknown) => Promise<any>} Post sends an action, unless its dialog is cancelled first */
 
 /**
  * Opens a modal form. The browser traps the focus, closes on Escape and gives the focus back.
@@ -9,19 +12,33 @@ import { button, failure } from "./parts.js";
  * @param {import("../lib/dom.js").Child} options.body
  * @param {string} options.action the text of the submit button
  * @param {boolean} [options.danger]
- * @param {() => unknown} options.onSubmit may be async; the dialog stays open if it returns false or throws
+ * @param {(post: Post) => unknown} options.onSubmit may be async; the dialog stays open if it returns false or throws
  */
 export function openDialog({ title, body, action, danger, onSubmit }) {
   const problem = h("div");
   const submit = h("button", { class: danger ? "danger solid" : "primary" }, action);
-  const buttons = h("div", { class: "toolbar end" }, button("Cancel", close), submit);
+  const cancel = button("Cancel", close);
+  const buttons = h("div", { class: "toolbar end" }, cancel, submit);
   const form = h("form", { class: "stack" }, h("h2", null, title), body, problem, buttons);
   const el = h("dialog", { "aria-label": title }, form);
 
   function close() {
     el.close();
   }
-  handleSubmit(form, problem, async () => (await onSubmit()) === false || close());
+  /** @type {Post} */
+  async function post(address, content) {
+    const send = await prepareAction();
+    if (!el.open) throw new Error("Cancelled");
+    allowCancel(false); // it is too late for that
+    return send(address, content).finally(() => allowCancel(true));
+  }
+  /** @param {boolean} allowed */
+  function allowCancel(allowed) {
+    cancel.disabled = !allowed;
+    set(el, { closedby: allowed ? null : "none" });
+  }
+  handleSubmit(form, problem, async () => (await onSubmit(post)) === false || close());
+  el.addEventListener("cancel", (event) => cancel.disabled && event.preventDefault());
   addEventListener("hashchange", close);
   el.addEventListener("close", () => {
     removeEventListener("hashchange", close);

@@ -50,6 +50,8 @@ type Member struct {
 	Host       string             `json:"host"`
 	Epoch      *int32             `json:"epoch,omitempty"` // nil in a classic group
 	Assigned   map[string][]int32 `json:"assigned"`
+	// Hidden counts its partitions of topics that the user may not describe. They are not in Assigned.
+	Hidden int `json:"hidden_partitions,omitempty"`
 }
 
 // GroupPartition is a partition of a topic in which a group has a committed offset or a member.
@@ -165,11 +167,25 @@ func coordinatorError(err error) error {
 func (v *View) members(ctx context.Context, name string) (Group, error) {
 	for deadline := time.Now().Add(cmp.Or(v.opts.Timeout, coordinatorTimeout)); ; {
 		g, err := v.membersOnce(ctx, name)
+		v.hideAssignments(g.Members)
 		if !kerr.IsRetriable(err) || time.Now().After(deadline) {
 			return g, err
 		}
 		if wait.For(ctx, coordinatorPause) != nil {
 			return g, err
+		}
+	}
+}
+
+// hideAssignments removes the topics that the metadata lacks. A classic group's assignment is opaque to the brokers,
+// so they apply no ACLs to it.
+func (v *View) hideAssignments(members []Member) {
+	for i, m := range members {
+		for topic, partitions := range m.Assigned {
+			if v.topics[topic] == nil {
+				members[i].Hidden += len(partitions)
+				delete(m.Assigned, topic)
+			}
 		}
 	}
 }

@@ -197,11 +197,8 @@ function nextRecordLink(p) {
   return h("span", { class: "tagged" }, link, unavailable, deleted);
 }
 
-/** @param {{assigned: Record<string, number[]>}} member */
-function assignment({ assigned }) {
-  return (
-    Object.entries(assigned)
-      .map(([topic, numbers]) => `${topic}: ${numbers.join(", ")}`)
-      .join("; ") || null
-  );
+/** @param {{assigned: Record<string, number[]>, hidden_partitions?: number}} member */
+function assignment({ assigned, hidden_partitions: hidden }) {
+  const shown = Object.entries(assigned).map(([topic, numbers]) => `${topic}: ${numbers.join(", ")}`);
+  return [...shown, ...(hidden ? [`${hidden} of topics that you may not see`] : [])].join("; ") || null;
 }

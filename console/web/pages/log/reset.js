@@ -1,4 +1,4 @@
-import { get, send } from "../../lib/api.js";
+import { get } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
 import { integer, NONE, plural, time } from "../../lib/format.js";
 import { openDialog } from "../../ui/dialog.js";
@@ -55,9 +55,10 @@ export function openReset(group, onDone) {
     // Pressing Enter twice must not apply a reset unseen.
     if (moves) set(preview, { tabindex: -1 }).focus();
   }
-  async function onSubmit() {
+  /** @param {import("../../ui/dialog.js").Post} post */
+  async function onSubmit(post) {
     if (moves) {
-      const applied = await send("POST", groupURL(group.group, ["reset"]), { moves }).finally(show);
+      const applied = await post(groupURL(group.group, ["reset"]), { moves }).finally(show);
       return onDone(applied.moves.length);
     }
     const asked = address();

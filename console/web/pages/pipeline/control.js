@@ -1,6 +1,6 @@
 // What the status topic says about a pipeline, and the button that pauses and resumes it.
 
-import { send, url } from "../../lib/api.js";
+import { url } from "../../lib/api.js";
 import { h, setText } from "../../lib/dom.js";
 import { openDialog } from "../../ui/dialog.js";
 import { button, field, notice } from "../../ui/parts.js";
@@ -38,7 +38,7 @@ function askPause(name) {
     title: `Pause ${name}`,
     body: [h("p", null, effect), field("Reason", reason, "Shown with your name to whoever finds it paused.")],
     action: "Pause",
-    onSubmit: () => send("POST", url(["pipelines", name, "pause"]), { reason: reason.value }),
+    onSubmit: (post) => post(url(["pipelines", name, "pause"]), { reason: reason.value }),
   });
 }
 
@@ -48,7 +48,7 @@ export function askResume(name, pause) {
     title: `Resume ${name}`,
     body: [pause && h("p", null, pausedBy(pause)), h("p", null, "Its workers continue from the last commit.")],
     action: "Resume",
-    onSubmit: () => send("POST", url(["pipelines", name, "resume"])),
+    onSubmit: (post) => post(url(["pipelines", name, "resume"])),
   });
 }
 
@@ -82,12 +82,13 @@ export function reportNotices(pipeline) {
   const paused = pause && notice("info", pausedBy(pause), pending);
   const losses = (pipeline.losses ?? []).map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
   const suspended = (pipeline.suspended_tables ?? []).map((table) => notice("warn", table.text));
-  const delays = (pipeline.delays ?? []).map((delay) => notice("idle", sentence(delay.text)));
+  const delays = (pipeline.delays ?? []).map((delay) => notice(delay.stalled ? "warn" : "idle", sentence(delay.text)));
+  const empty = (pipeline.empty_topics ?? []).map((topic) => notice("warn", sentence(topic.text)));
   const migrations = (pipeline.migrations ?? []).map((m) =>
     notice(m.state === "failed" ? "warn" : "idle", sentence(m.text)),
   );
   const builds = pipeline.mixed_builds && notice("warn", sentence(pipeline.mixed_builds));
-  const standing = [paused, builds, ...suspended, ...losses, ...delays, ...migrations];
+  const standing = [paused, builds, ...suspended, ...losses, ...empty, ...delays, ...migrations];
   if (!last?.text || (local && last.text === error)) return standing;
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const otherwise = tone === "idle" ? "An earlier error" : "Last error";

@@ -9,7 +9,7 @@ import { rangeName } from "../explore/labels.js";
 import { exploreLink, queriesOff } from "../explore/parts.js";
 import { CopiedTables } from "./copies.js";
 import { Narrowing } from "./narrowing.js";
-import { stateBadge } from "./status.js";
+import { sentence, stalls, stateBadge } from "./status.js";
 import { Tile } from "./tile.js";
 
 /** @import { Outputs, Pipeline } from "./model.js" */
@@ -53,6 +53,7 @@ export class Dashboard {
     },
   );
   #fullScreen = button("", () => this.#setFullScreen(!this.#page.query.has("full")));
+  #stalls = h("div", { class: "stack stalls" });
   #badRange = h("div");
   #problem = h("div");
   #body = h("div", { class: "contents" });
@@ -72,7 +73,7 @@ export class Dashboard {
       this.#range,
       this.#fullScreen,
     );
-    this.el = h("div", { class: "dashboard" }, head, this.#badRange, this.#problem, this.#body);
+    this.el = h("div", { class: "dashboard" }, head, this.#stalls, this.#badRange, this.#problem, this.#body);
   }
 
   /** Keeps the charts current until signal aborts. @param {AbortSignal} signal */
@@ -104,6 +105,10 @@ export class Dashboard {
       this.#state,
       !running && [stateBadge(pipeline), commit && `No new results since ${time(commit)} UTC`],
       running && lag >= NOTABLE_LAG_SECONDS && badge(`${duration(lag)} behind`, "warn"),
+    );
+    patch(
+      this.#stalls,
+      stalls(pipeline).map(({ text }) => notice("warn", sentence(text))),
     );
   }
 

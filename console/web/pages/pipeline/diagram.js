@@ -206,8 +206,8 @@ function nodeItem(node, href) {
     const mostly = stats.waiting > stats.busy ? "waiting" : "busy";
     set(el, { "data-load": stats[mostly] >= LOADED ? mostly : null });
     setText(load, over ? "" : `${percent(stats[mostly])} ${mostly}`);
-    busyBar.style.width = percent(stats.busy);
-    waitingBar.style.width = percent(stats.waiting);
+    busyBar.style.width = percent(stats.busy ?? 0);
+    waitingBar.style.width = percent(stats.waiting ?? 0);
     patch(flags, rejectBadges(stats));
   }
   return { subject: node, el, at: { x: 0, y: 0 }, update };

@@ -1,11 +1,22 @@
-import { subscribe, url } from "../../lib/api.js";
+import { connection, subscribe, url } from "../../lib/api.js";
 import { fill, h, patch, svg } from "../../lib/dom.js";
 import { ago, integer, rate } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
-import { badge, empty, failure, header, notice } from "../../ui/parts.js";
+import { empty, failure, header, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { isOver } from "./model.js";
-import { consoleLinks, countLink, flowFigure, lagFigure, moment, noted, stateBadge, stateName } from "./status.js";
+import { isOver, unheard } from "./model.js";
+import {
+  consoleLinks,
+  countLink,
+  flowFigure,
+  lagFigure,
+  moment,
+  noted,
+  pipelineBadge,
+  sentence,
+  stalls,
+  stateName,
+} from "./status.js";
 
 /** @import { Pipeline } from "./model.js" */
 
@@ -52,8 +63,15 @@ export function pipelinesPage(page) {
     empty: empty("No pipelines yet", hint),
   });
 
+  /** @type {Pipeline[]} */
+  let shown = [];
+  connection.addEventListener("unreachable", () => shown.length && table.update(shown.map(unheard)), {
+    signal: page.signal,
+  });
+
   /** @param {{pipelines: Pipeline[], warning?: string}} list */
   function pipelines(list) {
+    shown = list.pipelines;
     table.update(list.pipelines);
     patch(problems, list.warning && notice("warn", list.warning));
   }
@@ -84,6 +102,7 @@ function nameCell(pipeline) {
         `${pause.held ? "Held" : "Paused"} by ${pause.by}`,
         pause.reason && `: ${pause.reason}`,
       ),
+    ...stalls(pipeline).map((stall) => h("small", { class: "clamped" }, sentence(stall.text))),
     text &&
       h("small", { class: "clamped" }, last?.at && last.text === text && ["Error at ", moment(last.at), ": "], text),
   ];
@@ -91,9 +110,8 @@ function nameCell(pipeline) {
 
 /** @param {Pipeline} pipeline */
 function stateCell(pipeline) {
-  const state = pipeline.waiting && pipeline.state === "running" ? badge("waiting", "warn") : stateBadge(pipeline);
   const age = ago(pipeline.since).replace(/(.*) ago/, pipeline.state === "lost" ? "seen $&" : "for $1");
-  return noted(state, Boolean(pipeline.since) && age);
+  return noted(pipelineBadge(pipeline), Boolean(pipeline.since) && !stalls(pipeline).length && age);
 }
 
 /** @param {Pipeline} pipeline */

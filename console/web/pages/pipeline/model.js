@@ -5,6 +5,9 @@ import { href } from "../../lib/router.js";
 /** The node that stands for the pipeline's error port. It is not in the file. */
 export const ERROR_PORT = "errors";
 
+/** The fields that describe the present. */
+const PRESENT =
+  /_per_second$|^(lag_.*|since|last_commit|busy|waiting|warning|restore|delays|empty_topics|workers|shards)$/;
 const STALL_SECONDS = 10;
 
 /**
@@ -36,7 +39,8 @@ const STALL_SECONDS = 10;
  * @property {number} [late]
  * @property {number} [errors]
  * @property {Loss[]} [losses]
- * @property {{text: string}[]} [delays]
+ * @property {{text: string, stalled?: boolean}[]} [delays]
+ * @property {{text: string}[]} [empty_topics]
  * @property {{state: string, text: string}[]} [migrations]
  * @property {string} [mixed_builds]
  * @property {{node: string, table: string, text: string}[]} [suspended_tables]
@@ -187,6 +191,18 @@ export function linkTo(page, query) {
 /** @param {Pipeline} pipeline */
 export function isOver({ state }) {
   return ["ended", "finished", "stopped", "failed", "lost"].includes(state);
+}
+
+/**
+ * Returns what is still known of a pipeline when the server no longer answers: its totals and its past.
+ * @template {Pipeline} P @param {P} pipeline @returns {P}
+ */
+export function unheard(pipeline) {
+  if (isOver(pipeline)) return pipeline;
+  /** @param {object} figures @returns {any} */
+  const past = (figures) => Object.fromEntries(Object.entries(figures).filter(([name]) => !PRESENT.test(name)));
+  const { nodes, edges } = /** @type {Partial<Stats>} */ (pipeline);
+  return { ...past(pipeline), state: "unknown", nodes: nodes?.map(past), edges: edges?.map(past) };
 }
 
 /**

@@ -1,4 +1,4 @@
-import { get, poll, subscribe, url } from "../../lib/api.js";
+import { connection, get, poll, subscribe, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
 import { compact, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
@@ -6,7 +6,7 @@ import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
 import { factsLine, pauseButton, reportNotices } from "./control.js";
 import { Dashboard } from "./dashboard.js";
 import { graphTab, nodeTotals, throughput } from "./flow.js";
-import { isOver, isStalled, linkTo } from "./model.js";
+import { isOver, isStalled, linkTo, unheard } from "./model.js";
 import { rejectedTab } from "./rejected.js";
 import { resultsTab } from "./results.js";
 import {
@@ -14,8 +14,8 @@ import {
   consoleLinks,
   flowFigure,
   lagFigure,
+  pipelineBadge,
   rejectedFigure,
-  stateBadge,
   stateName,
   timeFigure,
 } from "./status.js";
@@ -90,14 +90,19 @@ function remoteView(page, dashboard, signal) {
       charts ? dashboard.open(AbortSignal.any([signal, visit.signal])).el : [about, workers.el, nodes.el, chart.el],
     );
   }
-  return (pipeline) => {
+  /** @type {Pipeline | undefined} */
+  let shown;
+  connection.addEventListener("unreachable", () => shown && state.isConnected && show(unheard(shown)), { signal });
+  /** @param {Pipeline} pipeline */
+  function show(pipeline) {
+    shown = pipeline;
     if (!state.isConnected) {
       fill(page.root, head(page, [state, facts], pause.el), notices, figures.el, nav, body);
       page.onQuery = follow;
       follow();
     }
     dashboard.update(pipeline);
-    patch(state, stateBadge(pipeline));
+    patch(state, pipelineBadge(pipeline));
     patch(facts, factsLine(pipeline));
     patch(notices, loggedNotice(pipeline), reportNotices(pipeline), waitingNotice(page, pipeline));
     patch(about, elsewhereNotice(pipeline));
@@ -108,7 +113,8 @@ function remoteView(page, dashboard, signal) {
     figures.update(pipeline);
     chart.el.hidden = isOver(pipeline) || (pipeline.lag_rows ?? pipeline.rows_in) == null;
     chart.update(pipeline);
-  };
+  }
+  return show;
 }
 
 /**
@@ -202,10 +208,16 @@ class Run {
       if (part.query && attempts > 1) this.#listen(part);
     };
     const signal = AbortSignal.any([this.#page.signal, this.#stream.signal]);
+    connection.addEventListener("unreachable", () => this.#doubt(), { signal });
     subscribe(address, signal, { ...part.events, pipeline, end: (end) => this.#end(end) }, (error) => {
       if (error.status === 403) this.#startOver();
       else patch(this.#notice, failure(error));
     });
+  }
+
+  #doubt() {
+    this.#stats = unheard(this.#stats);
+    this.#draw();
   }
 
   #startOver() {
@@ -221,7 +233,7 @@ class Run {
   }
 
   #draw() {
-    patch(this.#state, stateBadge(this.#stats));
+    patch(this.#state, pipelineBadge(this.#stats));
     patch(this.#notice, waitingNotice(this.#page, this.#stats) ?? stateNotice(this.#stats, this.#exited));
     patch(this.#facts, factsLine(this.#stats));
     patch(this.#reports, reportNotices(this.#stats));
@@ -253,7 +265,8 @@ function head(page, badges, actions, about) {
 
 /** Explains a state that was read from the log. @param {Pipeline} pipeline */
 function loggedNotice({ state, warning }) {
-  if (state === "unknown") return notice("warn", h("b", null, "The log has not answered about it: "), warning);
+  if (state === "unknown" && warning)
+    return notice("warn", h("b", null, "The log has not answered about it: "), warning);
   if (state !== "lost") return warning && notice("warn", warning);
   const why =
     "Its worker sends no heartbeat and left no final report: it was killed, is frozen, or cannot reach the log.";

@@ -31,6 +31,21 @@ export function stateBadge(pipeline) {
   return badge(name, TONES[name] ?? "info", shape);
 }
 
+/** Returns what keeps a running pipeline from writing: a label and the server's text. @param {Pipeline} pipeline */
+export function stalls({ delays = [], empty_topics: empty = [] }) {
+  return [
+    ...delays.filter((delay) => delay.stalled).map(({ text }) => ({ label: "results wait", text })),
+    ...empty.map(({ text }) => ({ label: "empty topic", text })),
+  ];
+}
+
+/** Is stateBadge, but not green for a pipeline that is kept from writing. @param {Pipeline} pipeline */
+export function pipelineBadge(pipeline) {
+  if (pipeline.state !== "running") return stateBadge(pipeline);
+  const label = pipeline.waiting ? "waiting" : stalls(pipeline)[0]?.label;
+  return label ? badge(label, "warn") : stateBadge(pipeline);
+}
+
 /** Returns "2026-01-01 12:00:03 UTC". @param {string} at */
 export function moment(at) {
   return h("time", { datetime: at }, `${time(at)} UTC`);
@@ -38,7 +53,7 @@ export function moment(at) {
 
 /** Returns a text with its backquoted parts as code. @param {string} text */
 export function withCode(text) {
-  return text.split("`").map((part, i) => (i % 2 ? h("code", null, part) : part));
+  return text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 ? h("code", null, part) : part));
 }
 
 /** Returns a message of the server as a sentence. @param {string} text */

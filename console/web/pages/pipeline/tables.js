@@ -1,6 +1,6 @@
 // The tab "Tables": the committed rows of a table or of open windows, by key or page by page.
 
-import { ApiError, get, url } from "../../lib/api.js";
+import { ApiError, get, reaches, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
 import { integer, plain, plural } from "../../lib/format.js";
 import { isNumber } from "../../lib/series.js";
@@ -180,11 +180,12 @@ class Reader {
       const caveat = truncated && notice("info", "A key has more rows than an answer holds. Sinks get them all.");
       fill(this.#body, caveat, rowsTable(this.#table, rows));
     } catch (error) {
+      const alive = error instanceof Elsewhere && (await reaches(error.origin));
       if (signal.aborted) return;
       this.#turnTo([]);
       fill(this.#summary);
-      fill(this.#body, error instanceof Elsewhere ? error.notice() : failure(error));
-      if (error instanceof Elsewhere && follow) location.assign(error.href);
+      fill(this.#body, error instanceof Elsewhere ? error.notice(alive) : failure(error));
+      if (error instanceof Elsewhere && alive && follow) location.assign(error.href);
     }
   }
 
@@ -207,7 +208,11 @@ class Elsewhere extends Error {
     this.href = `${origin}/${fragment}`;
   }
 
-  notice() {
+  /** @param {boolean} alive its console answers. The log lists a dead worker until its session expires. */
+  notice(alive) {
+    const advice = "If it has died, another worker takes over when its session expires; then query again.";
+    const address = h("a", { href: this.href }, this.origin);
+    if (!alive) return notice("warn", this.message, "Its console does not answer at ", address, ". ", advice);
     return notice("info", this.message, h("a", { href: this.href }, `Read them at ${this.origin}`));
   }
 }

@@ -61,10 +61,12 @@ export function workersPart(page) {
       { title: "Console", value: (w) => w.console, mono: true, optional: true },
     ],
   });
+  const sections = [section("Shards", shards.el), section("Workers", workers.el)];
   return {
-    el: h("div", { class: "stack" }, section("Shards", shards.el), section("Workers", workers.el)),
+    el: h("div", { class: "stack" }, sections),
     update(pipeline) {
       now = pipeline;
+      for (const el of sections) el.hidden = pipeline.state === "unknown";
       shards.update(pipeline.shards ?? []);
       workers.update(pipeline.workers ?? []);
     },
