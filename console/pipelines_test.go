@@ -218,3 +218,29 @@ func TestAPipelineThatRunsElsewhere(t *testing.T) {
 	want(t, s, "/shop/graph", 404, "does not run in this process")
 	want(t, s.As("alice"), "/shop", 404)
 }
+
+func TestKeptRowsAreReadWithTheCallersRights(t *testing.T) {
+	t.Parallel()
+	s := consoletest.Start(t, consoletest.Options{Authorize: true})
+	produce(t, s, "private", order(2, 5), order(0, 7))
+	stop := s.Run(strings.Replace(shop, "bad: {from: errors, stdout: {}}", "bad: {from: errors, topic: bad}\n  slow: {from: totals.late, topic: slow}", 1))
+	s.Until("the rows are committed", func() bool {
+		var p pipelines.Pipeline
+		s.Get("/v1/pipelines/shop", &p)
+		return p.RowsIn != nil && *p.RowsIn == 3
+	})
+	stop()
+	s.Run(failing) // now only the log knows shop
+	want(t, s, "/shop/rejected", 200, `"kept_in":"bad","kind":"error","node":"orders"`, `"record":"private"`, `"kept_in":"slow","kind":"late","node":"totals"`, "!missing")
+	want(t, s, "/other/rejected", 404)
+
+	alice := s.As("alice")
+	want(t, alice, "/shop/rejected", 403)
+	s.SetACL(allow, "alice", describe, group, "shop")
+	s.SetACL(allow, "alice", describe, topic, "orders")
+	s.SetACL(allow, "alice", read, topic, "shop.pipeline-status")
+	want(t, alice, "/shop", 200, `"rows_in":3`, `"errors":1`, "!causes")
+	want(t, alice, "/shop/rejected", 200, `"rows":[]`, "may not read", "!bad")
+	s.SetACL(allow, "alice", read, topic, "slow")
+	want(t, alice, "/shop/rejected", 200, `"kept_in":"slow"`, "!private")
+}

@@ -19,6 +19,12 @@ type (
 	NodeStats = monitor.NodeStats
 	// EdgeStats counts what a port has sent to each node that reads it.
 	EdgeStats = monitor.EdgeStats
+	// Totals counts the rows of a pipeline's committed epochs, over all its runs and workers.
+	Totals = monitor.Totals
+	// Count is the rows of a pipeline or a node in a Totals.
+	Count = monitor.Count
+	// Cause counts the rows that have failed at one node for one reason.
+	Cause = monitor.Cause
 	// Lag is the input that a pipeline has not committed yet.
 	Lag = monitor.Lag
 	// Delay explains why results that are due are waiting for the watermark of a source.

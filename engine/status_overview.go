@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
@@ -40,12 +41,11 @@ func (p *Pipeline) Observe() *Observer {
 	return &Observer{overview.New(p.options.Graph.Name, p.shard.Progress)}
 }
 
-// Overview describes the pipeline as it is now. Later calls read only what is new, and their counters do
-// not fall when a shard moves.
+// Overview describes the pipeline as it is now. Later calls read only what is new.
 //
 // It needs the ACL describe on the pipeline's group and its source topics. Without read on the topic
 // NAME.pipeline-status, it can only distinguish running from stopped, and the Overview has a Warning. To show the
-// shards of a distributed pipeline, it also needs read on the topics NAME.splits and NAME.shards.
+// shards of a distributed pipeline, and the Totals of the very last commit, it also needs read on the topics NAME.splits and NAME.shards.
 func (o *Observer) Overview(ctx context.Context, cluster client.Cluster) (Overview, error) {
 	return o.inner.Overview(ctx, client.New(cluster, client.Options{}))
 }
@@ -57,6 +57,9 @@ func (p *Pipeline) Overview(ctx context.Context) (Overview, error) {
 	}
 	return p.observer.Load().Overview(ctx, p.options.Cluster)
 }
+
+// CausePattern returns the Cause.Pattern under which a failed row with this error counts.
+func CausePattern(cause string) string { return monitor.CausePattern(cause) }
 
 // Version returns the version that an Overview shows for workers that run the graph.
 func Version(g *dsl.Graph) string { return committed.Version(plan.New(g)) }

@@ -53,7 +53,7 @@ func TestOverviewOfOneShard(t *testing.T) {
 		s.must(errors.Join(b.stop(), a.stop()))
 		s.add(2, 3)
 		o = s.awaitOverview(observer, "the stop", func(o Overview) bool { return o.Status == StatusStopped })
-		if o.Lag != (Lag{Known: true, Rows: 2}) || o.Epoch != a.Stats().Epoch || len(o.Workers) > 0 {
+		if !o.Lag.Known || o.Lag.Rows != 2 || o.Epoch != a.Stats().Epoch || len(o.Workers) > 0 {
 			t.Errorf("%+v", o)
 		}
 	})

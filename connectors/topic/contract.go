@@ -20,6 +20,7 @@ var (
 	_ connector.WatermarkReader  = intakeReader{}
 
 	_ connectors.LagReporter     = (*intakeSource)(nil)
+	_ connector.AgeReporter      = (*intakeSource)(nil)
 	_ connectors.Replayer        = (*intakeSource)(nil)
 	_ connector.RedecodingSource = (*intakeSource)(nil)
 
@@ -39,6 +40,7 @@ var (
 	_ connector.WatermarkSink   = (*sink)(nil)
 
 	_ connectors.LagReporter        = (*source)(nil)
+	_ connector.AgeReporter         = (*source)(nil)
 	_ connector.TransactionReporter = (*source)(nil)
 	_ connectors.Replayer           = (*source)(nil)
 	_ connector.Beginner            = (*source)(nil)

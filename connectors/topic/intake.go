@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -108,6 +109,11 @@ func (s *intakeSource) Open(ctx context.Context, split connectors.Split, pos []b
 // Lag implements connectors.LagReporter.
 func (s *intakeSource) Lag(ctx context.Context, positions map[connectors.Split][]byte) (map[connectors.Split]int64, error) {
 	return s.current().Lag(ctx, positions)
+}
+
+// WaitingSince implements connector.AgeReporter.
+func (s *intakeSource) WaitingSince(ctx context.Context, splits []connectors.Split) map[connectors.Split]time.Time {
+	return s.current().WaitingSince(ctx, splits)
 }
 
 // Replay implements connectors.Replayer.

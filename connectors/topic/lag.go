@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -23,6 +24,13 @@ type openTransactions struct {
 	oldest connector.OpenTransaction // of the long ones that a position has reached
 }
 
+// waitingRecords is what the last call of Lag has found.
+type waitingRecords struct {
+	positions logrange.Offsets
+	from      logrange.Offsets // the first offsets that wait
+	first     logrange.FirstRecords
+}
+
 // stableOffset is where an open transaction begins, and since when that is known.
 type stableOffset struct {
 	offset int64
@@ -30,7 +38,7 @@ type stableOffset struct {
 }
 
 // Lag implements connectors.LagReporter. Like a consumer group's lag it is a difference of offsets,
-// so it includes transaction markers and records that compaction has removed.
+// so it includes transaction markers and records that compaction has removed. It leaves out those before the log's start.
 func (s *source) Lag(ctx context.Context, positions map[connectors.Split][]byte) (map[connectors.Split]int64, error) {
 	at, err := s.offsets(ctx, positions)
 	if err != nil {
@@ -40,12 +48,48 @@ func (s *source) Lag(ctx context.Context, positions map[connectors.Split][]byte)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.waiting.skipDeleted(ctx, s.client, at, ends); err != nil {
+		return nil, err
+	}
 	lag := make(map[connectors.Split]int64, len(positions))
 	for split := range positions {
 		tp := s.partitionOf(split)
-		lag[split] = max(0, ends[tp]-at[tp])
+		lag[split] = max(0, ends[tp]-s.waiting.from[tp])
 	}
 	return lag, nil
+}
+
+// WaitingSince implements connector.AgeReporter.
+func (s *source) WaitingSince(ctx context.Context, splits []connectors.Split) map[connectors.Split]time.Time {
+	from, since := logrange.Offsets{}, map[connectors.Split]time.Time{}
+	for _, split := range splits {
+		tp := s.partitionOf(split)
+		from[tp] = s.waiting.from[tp]
+	}
+	written, _ := s.waiting.first.Times(ctx, s.client, from) // Lag and the readers report what keeps failing
+	for _, split := range splits {
+		if at, ok := written[s.partitionOf(split)]; ok {
+			since[split] = at
+		}
+	}
+	return since
+}
+
+// skipDeleted sets w.from. It asks for the start of a partition only if its position stands still, since a reader that
+// moves has the records.
+func (w *waitingRecords) skipDeleted(ctx context.Context, c *client.Client, at, ends logrange.Offsets) error {
+	var still []client.TopicPartition
+	for tp, offset := range at {
+		if offset < ends[tp] && (w.positions == nil || offset == w.positions[tp]) {
+			still = append(still, tp)
+		}
+	}
+	starts, err := c.ListOffsets(ctx, client.Earliest, still...)
+	w.positions, w.from = at, maps.Clone(at)
+	for tp, start := range starts {
+		w.from[tp] = max(at[tp], start)
+	}
+	return err
 }
 
 // OpenTransaction implements connector.TransactionReporter.

@@ -49,6 +49,7 @@ type source struct {
 	visibleWriters   sync.Map                       // the pipelines that have passed describeWriter
 
 	transactions openTransactions // only Lag changes them
+	waiting      waitingRecords
 
 	bounded bool
 	within  Range

@@ -160,6 +160,9 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 	if p.RowsOut != nil {
 		lines = append(lines, fmt.Sprintf("rows: %s in, %s out, %s late, %s failed", count(p.RowsIn), count(p.RowsOut), count(p.Late), count(p.Errors)))
 	}
+	for _, c := range p.Causes {
+		lines = append(lines, fmt.Sprintf("  %s failed at %s, last %s ago: %s", term.Thousands(c.Rows), c.Node, age(c.Last), c.Pattern))
+	}
 	for _, d := range p.Delays {
 		lines = append(lines, d.Text)
 	}

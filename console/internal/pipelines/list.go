@@ -53,7 +53,7 @@ func (s *Resource) collect(ctx context.Context, r *api.Request, merge func(own, 
 	own, errs := make([]Pipeline, len(runs)), make([]error, len(runs))
 	var describing sync.WaitGroup
 	for i, run := range runs {
-		describing.Go(func() { own[i], errs[i] = run.describeFor(ctx, r) })
+		describing.Go(func() { own[i], errs[i] = run.describeFor(ctx, r, nil) })
 	}
 	logged, err := s.surveys.all(ctx, r)
 	describing.Wait()
@@ -72,6 +72,9 @@ func (s *Resource) collect(ctx context.Context, r *api.Request, merge func(own, 
 			continue
 		}
 		if k := slices.IndexFunc(logged, func(l Pipeline) bool { return l.Name == p.Name }); k >= 0 {
+			if !p.Ended.IsZero() { // as in get
+				p.SetTotals(latest(logged[k].Totals, p.Totals.WithoutCauses()))
+			}
 			p = merge(p, logged[k])
 			logged = slices.Delete(logged, k, k+1)
 		}
@@ -84,16 +87,20 @@ func (s *Resource) collect(ctx context.Context, r *api.Request, merge func(own, 
 func (s *Resource) get(ctx context.Context, r *api.Request) (Pipeline, error) {
 	name := r.PathValue("name")
 	if local := s.local(r); local != nil {
-		own, err := local.describeFor(ctx, r)
+		own, err := local.describeFor(ctx, r, nil)
 		if seen, _ := local.peers.current(); err != nil || seen.err != nil || r.Cluster == nil { // do not wait for a log that has just failed
 			return own, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, reportsWait)
+		reading, cancel := context.WithTimeout(ctx, reportsWait)
 		defer cancel()
-		if logged, _ := s.surveys.some(ctx, r, name); len(logged) > 0 {
-			own = withReports(own, logged[0])
+		logged, _ := s.surveys.some(reading, r, name)
+		if len(logged) == 0 {
+			return own, nil
 		}
-		return own, nil
+		if !own.Ended.IsZero() { // this worker no longer follows the others
+			own, err = local.describeFor(ctx, r, logged[0].Totals)
+		}
+		return withReports(own, logged[0]), err
 	}
 	logged, err := s.surveys.named(ctx, r, name)
 	if len(logged) > 0 {

@@ -1,6 +1,7 @@
 package pipelines
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -12,9 +13,11 @@ import (
 
 // outputs serves a pipeline's topic sinks and charts. It reads the log even for a local pipeline, so that all
 // consoles show the same, and it is what a query will find.
-func (s *Resource) outputs(r *api.Request) (any, error) {
+func (s *Resource) outputs(r *api.Request) (any, error) { return s.readOutputs(r.Context(), r) }
+
+func (s *Resource) readOutputs(ctx context.Context, r *api.Request) (*outputs.Outputs, error) {
 	name := r.PathValue("name")
-	o, err := outputs.Read(r.Context(), r.Cluster, name)
+	o, err := outputs.Read(ctx, r.Cluster, name)
 	switch {
 	case errors.Is(err, client.ErrUnknownTopic) && s.local(r) == nil:
 		return nil, api.Codef(http.StatusNotFound, "unknown_pipeline", "%s", err)

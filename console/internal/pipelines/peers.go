@@ -37,6 +37,7 @@ type sighting struct {
 	at      time.Time
 	err     error
 	sharing pipeview.Sharing
+	totals  engine.Totals
 	whole   interval // zero unless the pipeline is spread
 	history []pipeview.Point
 }
@@ -102,6 +103,7 @@ func (p *peers) look(ctx context.Context) sighting {
 	defer cancel()
 	o, err := p.observer.Overview(ctx, cluster)
 	s.sharing, s.err = pipeview.SharingOf(o), err
+	s.totals = o.Totals
 	if o.Stats == nil {
 		return s
 	}

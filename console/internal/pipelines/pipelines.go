@@ -82,14 +82,6 @@ func (s *Resource) results(r *api.Request) (any, error) {
 	return newRows(sample), nil
 }
 
-func (s *Resource) rejected(r *api.Request) (any, error) {
-	local, err := s.readable(r)
-	if err != nil {
-		return nil, err
-	}
-	return newRejected(local.pipeline.Monitor().Rejected(0)), nil
-}
-
 // local returns the pipeline that r names if it belongs to this process, or nil.
 func (s *Resource) local(r *api.Request) *run { return s.locals.get(r.PathValue("name")) }
 

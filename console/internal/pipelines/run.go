@@ -75,17 +75,18 @@ func (r *run) addPoint() {
 }
 
 // describeFor returns as much of the pipeline as the caller can see. Errors quote rows, so they
-// need the same rights.
-func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, error) {
+// need the same rights. logged is as in describe.
+func (r *run) describeFor(ctx context.Context, caller *api.Request, logged engine.Totals) (Pipeline, error) {
 	if err := mayRead(ctx, caller, r); err == nil {
-		return r.describe(ctx), nil
+		return r.describe(ctx, logged), nil
 	} else if !denied(err) {
 		return Pipeline{}, err
 	}
 	if err := mayDescribe(ctx, caller, r.graph); err != nil {
 		return Pipeline{}, err
 	}
-	p := r.describe(ctx)
+	p := r.describe(ctx, logged)
+	p.Causes = nil
 	p.Description = ""
 	p.Error = ""
 	p.Warning = ""
@@ -101,8 +102,9 @@ func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, e
 	return p, nil
 }
 
-// describe returns this worker's status, with the counters of all shards.
-func (r *run) describe(ctx context.Context) Pipeline {
+// describe returns this worker's status, with the counters of all shards. logged is the totals that the caller has
+// read from the log, or nil.
+func (r *run) describe(ctx context.Context, logged engine.Totals) Pipeline {
 	seen := r.peers.get(ctx)
 	r.mu.Lock()
 	from, history := r.own.past()
@@ -113,6 +115,7 @@ func (r *run) describe(ctx context.Context) Pipeline {
 		State: now.Status, Since: pipeview.Time(now.StatusSince), Error: now.Cause, Started: pipeview.Time(r.started), History: history, Sharing: seen.sharing,
 		Losses: pipeview.LossesOf(now.Losses), Suspended: pipeview.SuspendedOf(now.Suspended),
 	}
+	p.SetTotals(latest(now.Totals, seen.totals, logged))
 	if now.ToRestore > 0 {
 		p.Restore = &pipeview.Progress{Done: now.Restored, Total: now.ToRestore}
 	}
@@ -124,35 +127,36 @@ func (r *run) describe(ctx context.Context) Pipeline {
 		now = seen.whole.to
 		p.History = seen.history
 	case seen.err != nil && r.graph.Options.Workers > 1:
-		p.Warning = r.graph.Hide("these figures are only this worker's: " + seen.err.Error())
+		p.Warning = r.graph.Hide("the other workers' figures are missing: " + seen.err.Error())
 	}
 	r.fill(&p, interval{from, now})
-	if now.Status == engine.StatusFailed { // the rows of its last epoch were not committed, and the log does not count them
-		p.RowsIn, p.RowsOut = &now.RowsIn, &now.RowsWritten
-	}
 	return p
 }
 
-// fill sets a pipeline's counters and rates.
+// latest returns the most recent of several readings of a pipeline's totals, which only grow.
+func latest(all ...engine.Totals) (last engine.Totals) {
+	for _, t := range all {
+		if a, b := t.Pipeline(), last.Pipeline(); last == nil || a.In+a.Out+a.Failed > b.In+b.Out+b.Failed {
+			last = t
+		}
+	}
+	return last
+}
+
+// fill sets a pipeline's rates and nodes. Its totals must be set.
 func (r *run) fill(p *Pipeline, recent interval) {
 	now := recent.to
-	p.RowsIn = new(pipeview.RowsRead(now.Stats))
-	p.RowsOut = &now.RowsOut
-	p.Late = &now.Late
-	p.Errors = &now.Errors
 	p.Watermark = pipeview.Time(now.Watermark)
 	p.Delays = pipeview.DelaysOf(now.Delays)
 	p.Migrations = pipeview.MigrationsOf(now.Nodes)
 	p.Epoch = now.Epoch
 	p.LastCommit = pipeview.Time(now.LastCommit)
-	if now.Lag.Known {
-		p.LagRows, p.LagSeconds = &now.Lag.Rows, new(now.Lag.Time.Seconds())
-	}
+	p.SetLag(now.Lag)
 	rates := recent.point()
 	p.RateIn = &rates.In
 	p.RateOut = &rates.Out
-	p.Nodes = recent.nodes(r.graph)
-	p.Edges = recent.edges(r.edges)
+	p.Nodes = recent.nodes(r.graph, p.Totals)
+	p.Edges = recent.edges(r.edges, p.Totals)
 	if i := slices.IndexFunc(r.edges, edge.fromErrors); i >= 0 {
 		e := p.Edges[i]
 		p.Nodes = slices.Insert(p.Nodes, 0, pipeview.Node{ID: errorsID, RowsIn: e.Rows, RowsOut: e.Rows, RateIn: e.Rate, RateOut: e.Rate})

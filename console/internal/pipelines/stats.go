@@ -50,13 +50,13 @@ func (v interval) point() pipeview.Point {
 	return p
 }
 
-func (v interval) nodes(g *dsl.Graph) []pipeview.Node {
+func (v interval) nodes(g *dsl.Graph, t engine.Totals) []pipeview.Node {
 	all := make([]pipeview.Node, len(g.Nodes))
 	for i, n := range g.Nodes {
 		was, now := v.from.Nodes[i], v.to.Nodes[i]
 		busy, waiting := max(0, now.Busy-was.Busy), max(0, now.Backpressured-was.Backpressured)
 		total := (busy + waiting + max(0, now.Idle-was.Idle)).Seconds()
-		node := pipeview.NodeOf(now, n.Kind == dsl.Operator && n.Op.Key != nil)
+		node := pipeview.NodeOf(now, t, n.Kind == dsl.Operator && n.Op.Key != nil)
 		node.RateIn, node.RateOut = v.rate(now.In-was.In), v.rate(now.Out-was.Out)
 		node.Busy = ratio(busy.Seconds(), total)
 		node.Waiting = ratio(waiting.Seconds(), total)
@@ -65,7 +65,7 @@ func (v interval) nodes(g *dsl.Graph) []pipeview.Node {
 			node.MissRate = v.rate(now.StateMisses - was.StateMisses)
 		}
 		if n.Name == n.PartOf {
-			node.RowsIn, node.RateIn = v.into(g, n)
+			node.RowsIn, node.RateIn = v.into(g, t, n)
 		}
 		all[i] = node
 	}
@@ -73,17 +73,17 @@ func (v interval) nodes(g *dsl.Graph) []pipeview.Node {
 }
 
 // into returns the rows that the inputs of a query have given it, and their rate.
-func (v interval) into(g *dsl.Graph, query *dsl.Node) (rows int64, rate float64) {
-	for _, e := range v.edges(slices.DeleteFunc(edgesOf(g), func(e edge) bool { return e.To != boxID(query) })) {
+func (v interval) into(g *dsl.Graph, t engine.Totals, query *dsl.Node) (rows int64, rate float64) {
+	for _, e := range v.edges(slices.DeleteFunc(edgesOf(g), func(e edge) bool { return e.To != boxID(query) }), t) {
 		rows, rate = rows+e.Rows, rate+e.Rate
 	}
 	return rows, rate
 }
 
-func (v interval) edges(edges []edge) []pipeview.Edge {
+func (v interval) edges(edges []edge, t engine.Totals) []pipeview.Edge {
 	byPort := map[dsl.Edge]pipeview.Edge{}
 	for i, now := range v.to.Edges {
-		byPort[now.Edge] = pipeview.Edge{Rows: now.Rows, Rate: v.rate(now.Rows - v.from.Edges[i].Rows)}
+		byPort[now.Edge] = pipeview.Edge{Rows: t.Edge(now.Edge), Rate: v.rate(now.Rows - v.from.Edges[i].Rows)}
 	}
 	all := make([]pipeview.Edge, len(edges))
 	for i, e := range edges {

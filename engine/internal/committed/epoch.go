@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/contract/operator"
@@ -105,6 +106,7 @@ type versioned struct {
 	EndFlush         bool                  // an end-of-input flush has committed a part of its results
 	Outboxes         map[string]Outbox     // by stable name; the map is replaced, never changed
 	sourceUIDs       map[string]UID        // by stable name; the map is replaced, never changed
+	Totals           monitor.Totals        // see Record.Totals
 
 	SinkWatermarks map[sinkwatermark.Target]int64 // a part of CommitID; the map is replaced, never changed
 
@@ -182,6 +184,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.compactions = log.Epoch.Compactions
 	c.Rewinds, c.Refreshes = log.Epoch.Rewinds, log.Epoch.Refreshes
 	c.Reopened = log.Epoch.Reopened
+	c.Totals = monitor.TotalsFor(c.plan.Graph, log.Epoch.Totals)
 	c.loadPatterns(log)
 	c.loadUnstarted(log)
 	c.loadProvenance(log)

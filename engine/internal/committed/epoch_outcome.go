@@ -140,6 +140,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	r.Rewinds, r.Refreshes = c.Rewinds, c.Refreshes
 	r.DeltasFromMs = c.deltasFromMs
 	r.Reopened = c.Reopened
+	r.Totals = o.Totals
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id
 	}

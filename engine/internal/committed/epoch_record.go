@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -120,6 +121,9 @@ type Record struct {
 	Reopened []string `json:"reopened,omitempty"`
 	// DeltasFromMs is the Unix time from which epochs may write deltas. Earlier releases record none.
 	DeltasFromMs int64 `json:"deltas_from_ms,omitempty"`
+	// Totals counts the rows of all epochs up to this one. In a shard's record it counts only that shard's rows since the
+	// layout began. Earlier releases record none, so counting then begins again.
+	Totals monitor.Totals `json:"totals,omitempty"`
 
 	Rereads  redrive.Rereads `json:"rereads,omitzero"`
 	Lockstep *Lockstep       `json:"lockstep,omitempty"`

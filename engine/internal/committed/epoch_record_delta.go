@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+
+	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
 // Most of a Record changes only at a deployment. So most epochs write a delta instead: the entries that differ from the
@@ -42,6 +44,7 @@ type delta struct {
 	Outboxes   map[string]Outbox     `json:"outboxes,omitempty"`
 	Changelog  Extent                `json:"changelog,omitzero"`
 	Records    int                   `json:"records,omitempty"`
+	Totals     monitor.Totals        `json:"totals,omitempty"`
 }
 
 func deltaOf(base, r *Record) *delta {
@@ -57,6 +60,7 @@ func deltaOf(base, r *Record) *delta {
 		Outboxes:   changedEntries(base.Outboxes, r.Outboxes),
 		Changelog:  r.Changelog,
 		Records:    r.Records,
+		Totals:     changedEntries(base.Totals, r.Totals),
 	}
 }
 
@@ -72,7 +76,7 @@ func changedEntries[V any](was, now map[string]V) map[string]V {
 
 // movingEntries counts the entries in the record's maps that a delta can change.
 func (r *Record) movingEntries() int {
-	return len(r.Terms) + len(r.Offsets) + len(r.Watermarks) + len(r.Highest) + len(r.Emitted) + len(r.Outboxes)
+	return len(r.Terms) + len(r.Offsets) + len(r.Watermarks) + len(r.Highest) + len(r.Emitted) + len(r.Outboxes) + len(r.Totals)
 }
 
 // encodeFixed returns the JSON of the fields that no delta has.
@@ -81,7 +85,7 @@ func encodeFixed(r Record) []byte {
 	r.AtMs = 0
 	r.Offsets, r.Watermarks = nil, nil
 	r.Highest, r.Emitted = nil, nil
-	r.Outboxes = nil
+	r.Outboxes, r.Totals = nil, nil
 	r.Changelog, r.Records = Extent{}, 0
 	return encodeSide(r)
 }
@@ -98,6 +102,9 @@ func (d *delta) appliedTo(base Record) Record {
 	r.Outboxes = merged(base.Outboxes, d.Outboxes)
 	r.Changelog = d.Changelog
 	r.Records = d.Records
+	if len(d.Totals) > 0 {
+		r.Totals = merged(base.Totals, d.Totals)
+	}
 	return r
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shuffle"
@@ -106,6 +107,7 @@ func (r *Record) overlay(shard *Record, first bool) {
 	r.Epoch, r.AtMs = max(r.Epoch, shard.Epoch), max(r.AtMs, shard.AtMs)
 	r.Offsets, r.Watermarks = merged(r.Offsets, shard.Offsets), merged(r.Watermarks, shard.Watermarks)
 	r.Highest = merged(r.Highest, shard.Highest)
+	r.Totals = monitor.SumTotals(r.Totals, shard.Totals)
 	r.TopicIDs, r.Unfinished = merged(r.TopicIDs, shard.TopicIDs), merged(r.Unfinished, shard.Unfinished)
 	r.Emitted = merged(r.Emitted, nil)
 	for as, at := range shard.Emitted {
@@ -253,6 +255,7 @@ func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePoli
 		record.overlay(&own, l.shard == 0)
 		record.Lockstep = own.Lockstep
 	}
+	record.Totals = own.Totals // the splits topic keeps the rest
 	if l.shard != 0 {
 		record.Outboxes, record.Records = nil, 0
 	}

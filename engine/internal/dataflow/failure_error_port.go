@@ -235,6 +235,7 @@ func (s *failureSink) applyPolicy(node *dsl.Node, cause error, at string, redriv
 	}
 	text := s.hide(cause.Error())
 	stats.SetLastError(at, text)
+	stats.CountCause(text)
 	if policy.Action == dsl.Drop || s.routes[node] == nil {
 		if redriven == nil { // a redrive reports its own outcomes
 			s.drop(node, at, text)

@@ -21,6 +21,9 @@ const (
 	timeout = 5 * time.Second
 	// outageAfter is how long measurements must fail to count as an outage. Most failovers are shorter.
 	outageAfter = 10 * time.Second
+	// Tolerance is the age up to which an upper bound stands for the age of a waiting record. A pipeline that keeps up
+	// always has a few records waiting, and should not fetch them twice.
+	Tolerance = 3 * time.Second
 )
 
 // Progress is how far a split has been committed.
@@ -35,8 +38,8 @@ type Progress struct {
 // A reader learns a split's end with every fetch, but a stuck pipeline does not fetch, so its lag
 // would freeze just when it matters. A Meter asks the source from its own goroutine.
 //
-// The age of the oldest waiting record is estimated without reading it: the record is no older
-// than its predecessor, nor than the last time that its split had no lag.
+// The oldest waiting record is no older than its predecessor, nor than the last time that its split had no lag. If
+// that leaves more than Tolerance, the meter asks a connector.AgeReporter when the record was written.
 type Meter struct {
 	wake wait.Signal
 
@@ -144,6 +147,9 @@ func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
 	defer cancel()
 	asked := time.Now()
 	waiting, err := m.source.Lag(ctx, positions)
+	if err == nil {
+		m.dateOldRecords(ctx, splits, waiting)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no answer within %v: %w", timeout, err)
 	}
@@ -169,6 +175,25 @@ func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
 		m.rows, m.age = m.rows+waiting[s], max(m.age, asked.Sub(p.Time))
 	}
 	return true, nil
+}
+
+// dateOldRecords raises the times in splits to those of their waiting records. If the source cannot tell, the bounds stay.
+func (m *Meter) dateOldRecords(ctx context.Context, splits map[connectors.Split]Progress, waiting map[connectors.Split]int64) {
+	r, tells := m.source.(connector.AgeReporter)
+	if !tells {
+		return
+	}
+	var old []connectors.Split
+	for s, p := range splits {
+		if waiting[s] > 0 && time.Since(p.Time) > Tolerance {
+			old = append(old, s)
+		}
+	}
+	for s, written := range r.WaitingSince(ctx, old) {
+		if p := splits[s]; written.After(p.Time) {
+			splits[s] = Progress{p.Position, written}
+		}
+	}
 }
 
 // advance raises a split's Progress.Time.

@@ -120,8 +120,9 @@ func (p *Progress) ShowResults() {
 	}
 }
 
-// DiscardResults forgets the open epoch's results and losses.
+// DiscardResults forgets the open epoch's results, totals and losses.
 func (p *Progress) DiscardResults() {
+	p.ResetTotals()
 	p.discardLosses()
 	for _, s := range p.results {
 		s.writer.Abort()

@@ -2,8 +2,9 @@
 // engine writes to one Progress for each shard. Users read Stats and the Monitor.
 //
 // The files are grouped by subject: progress (the live counters), stats (snapshots of the counters, and their sum over
-// shards and workers), status (the stage of a pipeline's life, and outages), losses (rows that were dropped), watermark
-// (why results wait), monitor (samples of rows) and watchdog (a Go program's code that does not return).
+// shards and workers), totals (the counts that epochs commit), status (the stage of a pipeline's life, and outages),
+// losses (rows that were dropped), watermark (why results wait), monitor (samples of rows) and watchdog
+// (a Go program's code that does not return).
 package monitor
 
 import (
@@ -47,6 +48,8 @@ type Progress struct {
 	results         map[*dsl.Node]*Sampler
 	lost            shardLosses
 	watermarkStatus atomic.Pointer[WatermarkStatus]
+	totals          atomic.Pointer[Totals] // see Stats.Totals
+	totalsBefore    Totals                 // the counters as of ResetTotals; belongs to the coordinator
 }
 
 // Node measures one node over all its instances.
@@ -59,6 +62,7 @@ type Node struct {
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	own              operators.Counters
 	lastError        atomic.Pointer[rowErrorText]
+	causes           openCauses
 	remote           remote
 	meter            atomic.Pointer[lag.Meter] // nil unless the node is a source that can report its lag
 
@@ -92,6 +96,7 @@ func (w *worker) newShard(status Status) *Progress {
 	p := &Progress{worker: w, run: rand.Uint64(), stats: map[*dsl.Node]*Node{}, ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}}
 	p.lost = shardLosses{counted: map[lossKey]int64{}, inBefore: map[*dsl.Node][2]int64{}, recent: map[lossKey][2]int64{}, in: map[*dsl.Node]int64{}}
 	p.watermarkStatus.Store(&WatermarkStatus{})
+	p.ShowTotals(nil)
 	p.Life.changed = w.Changed
 	p.Life.Set(status, "")
 	p.Watermark.Store(columnar.MinTime)
@@ -190,6 +195,7 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 // unknown here.
 func (p *Progress) StandBy() {
 	p.Life.Set(StatusStandby, "")
+	p.ShowTotals(nil)
 	p.watermarkStatus.Store(&WatermarkStatus{})
 	for _, m := range p.meters {
 		m.Track(nil)

@@ -11,6 +11,10 @@ import (
 // Stats holds a worker's counters since Open, over all shards that it has run. Except in RowsIn and RowsWritten,
 // retried rows count again.
 type Stats struct {
+	// Totals is the exception: it covers the whole pipeline, as of this worker's last commit or take-over. It is nil on
+	// a standby and while several workers share the pipeline; an Overview has it then.
+	Totals Totals
+
 	Nodes []NodeStats // in the graph's order
 	// RowsIn is the number of rows that sources read in committed epochs.
 	RowsIn int64
@@ -153,13 +157,14 @@ type EdgeStats struct {
 type Lag struct {
 	Known bool
 	Rows  int64
-	Time  time.Duration // about how long the oldest of those rows has waited
+	Time  time.Duration // how long the oldest of those rows has waited
 }
 
 // measure returns the shard's current counters, except Epoch.
 func (p *Progress) measure() shardStats {
 	s := shardStats{metered: make([]bool, len(p.stats)), watermarkStatus: *p.watermarkStatus.Load()}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
+	s.Totals = *p.totals.Load()
 	s.Ended = p.Ended.Load()
 	s.RowsIn = p.RowsIn.Load()
 	s.RowsWritten = p.RowsWritten.Load()

@@ -23,6 +23,7 @@ type report struct {
 	CommitMedian time.Duration   `json:"commit_ns,omitzero"`
 	Watermark    time.Time       `json:"watermark,omitzero"`
 	Fronts       WatermarkStatus `json:"fronts,omitzero"`
+	Totals       Totals          `json:"totals,omitempty"` // without the causes
 	Nodes        []nodeReport    `json:"nodes"`
 	Edges        [][2]int64      `json:"edges"` // rows and bytes, in the order of Stats.Edges
 }
@@ -63,7 +64,7 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 
 func (p *Progress) encode(s shardStats) []byte {
 	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
-	r.Fronts = s.watermarkStatus
+	r.Fronts, r.Totals = s.watermarkStatus, s.Totals.WithoutCauses()
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
@@ -86,7 +87,7 @@ func (p *Progress) encode(s shardStats) []byte {
 func (r *report) toStats() shardStats {
 	t := shardStats{watermarkStatus: r.Fronts, Stats: Stats{
 		Status: r.Status, RowsIn: r.RowsIn, Late: r.Late, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
-		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(),
+		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(), Totals: r.Totals,
 	}}
 	for _, node := range r.Nodes {
 		n := NodeStats{

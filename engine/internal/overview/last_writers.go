@@ -122,7 +122,7 @@ func ReadsNone(ctx context.Context, c *client.Client, pipeline string, inputs []
 // inputsOf returns the committed.Inputs of a pipeline's last epoch, and those of the deleted pipelines of that name.
 func inputsOf(ctx context.Context, c *client.Client, pipeline string) (inputs []string, _ error) {
 	last := &New(pipeline, nil).last
-	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err != nil {
+	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix, 0); err != nil {
 		return nil, err
 	}
 	if last.Fingerprints != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -34,6 +35,7 @@ type Observer struct {
 	last           lastRecord
 	records        []committed.Record // the last epoch of each shard, as of the present read
 	reports        monitor.Reports
+	waiting        logrange.FirstRecords
 	status         *statuslog.Topic
 }
 
@@ -84,11 +86,15 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	case errors.Is(err, ErrUnknownPipeline) && reported: // the pipeline has a status topic, but has never started
 	case err != nil:
 		return Overview{}, err
-	case f.layout == nil:
-		f.shards[0].committed = lastWrite(ctx, c, o.name+topicname.SplitsSuffix)
 	}
-	if err := o.last.catchUp(ctx, c, o.name+topicname.SplitsSuffix); err != nil {
+	if err := o.last.catchUp(ctx, c, o.name+topicname.SplitsSuffix, f.lastSingleEpoch()); err != nil {
 		return Overview{}, err
+	}
+	if f.layout == nil && !f.denied {
+		o.addLastEpoch(ctx, c, f)
+	}
+	if !reported {
+		f.totals = f.totals.WithoutCauses() // the status topic guards the text of errors
 	}
 	if f.shards[0].epoch == 0 && o.last.denied {
 		warning = cmp.Or(warning, "the epoch is not shown: that needs read on the topic "+o.name+topicname.SplitsSuffix)
@@ -98,6 +104,7 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	if err := o.readEnds(ctx, c, f); err != nil {
 		return Overview{}, err
 	}
+	o.readWaitingTimes(ctx, c, f)
 	f.now = time.Now()
 	all := f.overview()
 	all.Warning = warning
@@ -112,6 +119,25 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 		all.Stats = &stats
 	}
 	return all, nil
+}
+
+// lastSingleEpoch returns the last epoch that the splits topic should have.
+func (f *facts) lastSingleEpoch() uint64 {
+	if f.layout != nil {
+		return f.layout.Epoch
+	}
+	return f.shards[0].epoch
+}
+
+// addLastEpoch adds the time and the totals of a single shard's last commit.
+func (o *Observer) addLastEpoch(ctx context.Context, c *client.Client, f *facts) {
+	f.shards[0].committed, f.totals = time.UnixMilli(o.last.AtMs), o.last.Totals
+	if o.last.AtMs == 0 {
+		f.shards[0].committed = lastWrite(ctx, c, o.name+topicname.SplitsSuffix)
+	}
+	if o.last.Epoch == 0 && !o.last.denied {
+		f.totals = monitor.Totals{}
+	}
 }
 
 // readLayout reads the layout and the state of its shards. If the group shows that there is only one shard, it does not
@@ -146,17 +172,20 @@ func (o *Observer) readLayout(ctx context.Context, c *client.Client, f *facts) e
 	}
 	f.layout = l
 	f.shards, err = o.decodeShards(l)
+	for _, r := range o.records {
+		f.totals = monitor.SumTotals(f.totals, r.Totals)
+	}
 	return err
 }
 
-// readSplits returns the last layout, or nil, and sets the epoch of a single shard.
+// readSplits returns the last layout, or nil, and sets the epoch and the totals that the splits topic has.
 func (o *Observer) readSplits(ctx context.Context, c *client.Client, f *facts) (l *layout.Layout, err error) {
 	if found, err := o.splits.readFirst(ctx, c, o.name+topicname.SplitsSuffix); !found {
 		return nil, cmp.Or(err, fmt.Errorf("%w %q", ErrUnknownPipeline, o.name))
 	}
 	var last committed.Record
 	err = errors.Join(o.splits.decodeEpoch(&last), o.splits.decode(0, committed.LayoutKey, &l))
-	f.shards[0].epoch = last.Epoch
+	f.shards[0].epoch, f.totals = last.Epoch, last.Totals
 	return l, err
 }
 
@@ -172,15 +201,13 @@ func (o *Observer) decodeShards(l *layout.Layout) ([]shardFacts, error) {
 			continue
 		}
 		o.records = append(o.records, last)
-		shards[k] = shardFacts{epoch: last.Epoch, committed: o.shards.last(k, committed.EpochKey).at}
+		shards[k] = shardFacts{epoch: last.Epoch, committed: o.shards.last(k, committed.EpochKey).at, rows: last.Totals.Pipeline().In}
 		if at := last.Lockstep; at != nil {
 			shards[k].draining, shards[k].quiet = at.Draining, at.Quiet
 		}
 		reports[k] = o.shards.last(k, committed.StatsKey).value
 	}
-	for k, report := range o.reports.Update(reports) {
-		shards[k].report = report
-	}
+	o.reports.Update(reports)
 	return shards, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -19,13 +20,12 @@ import (
 const (
 	// recordWindow is how many offsets at the end of the splits topic are searched first for the last epoch.
 	recordWindow = 8 * committed.MaxDeltas
-	// recordEvery is how often the last epoch is read again. That is often enough, since an offset cannot expire within
-	// a minute of its commit.
+	// recordEvery is how often the last epoch is read again although the group shows no later one, or it may not be read.
 	recordEvery = 30 * time.Second
 )
 
-// lastRecord follows the last epoch in the splits topic, which has copies of the group's offsets. Kafka lets
-// the offset of a quiet partition expire, although its pipeline runs.
+// lastRecord follows the last epoch in the splits topic, which has the totals, and copies of the group's offsets.
+// Kafka lets the offset of a quiet partition expire, although its pipeline runs.
 type lastRecord struct {
 	committed.Record
 	tail   tail
@@ -33,9 +33,10 @@ type lastRecord struct {
 	denied bool
 }
 
-func (r *lastRecord) catchUp(ctx context.Context, c *client.Client, name string) error {
+// catchUp reads the last record, unless it has that of the given epoch.
+func (r *lastRecord) catchUp(ctx context.Context, c *client.Client, name string, epoch uint64) error {
 	topic, err := c.DescribeTopic(ctx, name)
-	if err == nil && time.Since(r.readAt) < recordEvery && r.tail.topic != nil && r.tail.topic.ID == topic.ID {
+	if err == nil && (r.Epoch >= epoch || r.denied) && time.Since(r.readAt) < recordEvery && r.tail.topic != nil && r.tail.topic.ID == topic.ID {
 		return nil
 	}
 	r.Record = committed.Record{}
@@ -71,8 +72,8 @@ func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) 
 	return nil
 }
 
-// readEnds adds to f.inputs the partitions whose group offsets have expired, and then reads the end offsets of all
-// inputs.
+// readEnds adds to f.inputs the partitions whose group offsets have expired, and then reads which offsets of all
+// inputs wait.
 func (o *Observer) readEnds(ctx context.Context, c *client.Client, f *facts) error {
 	for _, r := range append(o.records, o.last.Record) {
 		for name, offset := range r.Offsets {
@@ -94,16 +95,17 @@ func (o *Observer) readEnds(ctx context.Context, c *client.Client, f *facts) err
 	}
 	partitions := slices.Collect(maps.Keys(f.inputs))
 	ends, err := c.ListOffsets(ctx, client.HighWatermark, partitions...) // the records behind an open transaction wait too
-	var stable map[client.TopicPartition]int64
-	if err == nil && f.layout != nil {
-		stable, err = c.ListOffsets(ctx, client.LastStable, partitions...)
+	var starts logrange.Offsets
+	if err == nil {
+		behind := slices.DeleteFunc(partitions, func(tp client.TopicPartition) bool { return ends[tp] <= f.inputs[tp].offset })
+		starts, err = c.ListOffsets(ctx, client.Earliest, behind...)
 	}
 	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) { // a missing topic may be why the pipeline has failed
 		f.inputs = nil
 		return nil
 	}
 	for tp, in := range f.inputs {
-		in.end, in.stable = ends[tp], stable[tp]
+		in.from, in.end = max(in.offset, starts[tp]), ends[tp]
 		f.inputs[tp] = in
 	}
 	return err

@@ -25,11 +25,11 @@ type Overview struct {
 	// workers report. Without workers it is StatusFailed, StatusFinished, StatusStopped, StatusLost or StatusPaused. A
 	// worker that has died or frozen counts until its session expires.
 	Status     monitor.Status
-	Epoch      uint64    // the last epoch that every shard has committed
-	LastCommit time.Time // the last commit of the shard that has not committed for longest; zero if unknown
-	Watermark  time.Time // the least watermark of the shards; zero if none has one
-	Lag        monitor.Lag
-	Offsets    int64 // the sum of the committed offsets of all input partitions
+	Epoch      uint64      // the last epoch that every shard has committed
+	LastCommit time.Time   // the last commit of the shard that has not committed for longest; zero if unknown
+	Watermark  time.Time   // the least watermark of the shards; zero if none has one
+	Lag        monitor.Lag // as in Shard
+	Offsets    int64       // the sum of the committed offsets of all input partitions
 
 	Shards  []Shard  // by number; empty only if the caller may not read the layout
 	Workers []Worker // by name
@@ -39,6 +39,9 @@ type Overview struct {
 	Awaited []int
 	Waited  time.Duration
 
+	// Totals counts the rows of all committed epochs. Without read on the splits topic it is the copy in the last report,
+	// which has no causes, and which a pipeline of several shards lacks.
+	Totals monitor.Totals
 	// Stats adds up the shards' counters, which they report once a second. Each shard counts since it came to its
 	// worker. A pipeline of one shard reports every two seconds, and keeps the counters of its last run. It is nil if
 	// nothing was reported.
@@ -74,9 +77,9 @@ type Shard struct {
 	Epoch      uint64
 	LastCommit time.Time
 	Draining   bool  // the shard reads no source, so that the layout can change
-	Rows       int64 // the rows that its sources have read in committed epochs, counted as in Overview.Stats
-	// Lag counts the uncommitted offsets of the shard's input partitions, whether or not its worker responds. Lag.Time
-	// is an estimate, and 0 in a pipeline of one shard.
+	Rows       int64 // the rows that its sources have read in the committed epochs of this layout
+	// Lag counts the uncommitted offsets of the shard's input partitions, whether or not its worker responds. It
+	// leaves out deleted records. Lag.Time is 0 if it is unknown.
 	Lag       monitor.Lag
 	Watermark time.Time // the least watermark of its input partitions; zero if none has one
 }
@@ -105,21 +108,25 @@ type facts struct {
 	shards  []shardFacts   // a single entry if layout is nil
 	denied  bool           // the caller may not read the layout, so the pipeline may be distributed
 	board   statuslog.Board
+	totals  monitor.Totals // nil if the caller may not read them
 }
 
-// input holds the committed offset and watermark of an input partition, and its end offsets. stable, the last stable
-// offset, is read only for a distributed pipeline.
-type input struct{ offset, stable, end, watermark int64 }
+// input is an input partition.
+type input struct {
+	offset, watermark int64     // as committed
+	from, end         int64     // the offsets that wait
+	waitsSince        time.Time // of the oldest of them; zero if unknown
+}
 
 type shardFacts struct {
 	epoch           uint64
 	committed       time.Time
 	draining, quiet bool
-	report          monitor.Stats
+	rows            int64
 }
 
 func (f *facts) overview() Overview {
-	o := Overview{Status: monitor.StatusRunning, Epoch: f.shards[0].epoch}
+	o := Overview{Status: monitor.StatusRunning, Epoch: f.shards[0].epoch, Totals: f.totals}
 	for k := range f.shards {
 		s := f.shard(k)
 		if s.Worker == "" {
@@ -151,7 +158,7 @@ func (f *facts) overview() Overview {
 
 func (f *facts) shard(k int) Shard {
 	known := f.shards[k]
-	s := Shard{Epoch: known.epoch, LastCommit: known.committed, Draining: known.draining, Rows: known.report.RowsIn}
+	s := Shard{Epoch: known.epoch, LastCommit: known.committed, Draining: known.draining, Rows: known.rows}
 	var state []int32
 	if f.layout != nil {
 		state = layout.Partitions(f.layout.State, k)
@@ -165,19 +172,25 @@ func (f *facts) shard(k int) Shard {
 		}
 	}
 	s.StatePartitions, s.Lag.Known = len(state), len(f.inputs) > 0
-	overdue := known.report.Lag.Rows > 0 // a transaction that has just begun is no reason to commit
 	for tp, in := range f.inputs {
-		if f.layout == nil || f.layout.Reader(tp.Topic, tp.Partition) == k {
+		if f.readerOf(tp) == k {
 			s.InputPartitions++
-			s.Lag.Rows += max(0, in.end-in.offset)
-			overdue = overdue || in.stable > in.offset
+			s.Lag.Rows += max(0, in.end-in.from)
+			if !in.waitsSince.IsZero() {
+				s.Lag.Time = max(s.Lag.Time, f.now.Sub(in.waitsSince))
+			}
 			s.Watermark = earlier(s.Watermark, eventtime.Time(in.watermark))
 		}
 	}
-	if s.Lag.Rows > 0 && overdue && f.layout != nil {
-		s.Lag.Time = known.report.Lag.Time + max(0, f.now.Sub(known.committed)) // a shard that stands still reports nothing
-	}
 	return s
+}
+
+// readerOf returns the shard that reads an input partition, or -1.
+func (f *facts) readerOf(tp client.TopicPartition) int {
+	if f.layout == nil {
+		return 0
+	}
+	return f.layout.Reader(tp.Topic, tp.Partition)
 }
 
 func (f *facts) worker(w membership.Worker) Worker {

@@ -140,11 +140,9 @@ func (f *facts) statusWithoutWorkers(leader statuslog.Report, reported bool, las
 	return monitor.StatusStopped, leader.Since
 }
 
-// addCounters adds the counters of a pipeline of one shard, and what only its worker knows of the lag.
+// addCounters adds the counters of a pipeline of one shard, and the lag of sources that are not topics.
 func (f *facts) addCounters(o *Overview, leader statuslog.Report) {
-	var reports monitor.Reports
-	reports.Update([][]byte{leader.Counters})
-	stats, ok := reports.Sum(nil)
+	stats, ok := countersOf(leader)
 	if !ok {
 		return
 	}
@@ -156,11 +154,18 @@ func (f *facts) addCounters(o *Overview, leader statuslog.Report) {
 	}
 	if !o.Lag.Known {
 		o.Lag = stats.Lag
-	} else if o.Lag.Rows > 0 {
-		o.Lag.Time = stats.Lag.Time
+	}
+	if o.Totals == nil {
+		o.Totals = stats.Totals
 	}
 	stats.Epoch, stats.LastCommit = o.Epoch, o.LastCommit
 	o.Stats = &stats
+}
+
+func countersOf(r statuslog.Report) (monitor.Stats, bool) {
+	var reports monitor.Reports
+	reports.Update([][]byte{r.Counters})
+	return reports.Sum(nil)
 }
 
 func later(a, b time.Time) time.Time {

@@ -22,8 +22,9 @@ func threeShards(shards ...shardFacts) *facts {
 		now: now, shards: shards,
 		layout: &layout.Layout{Shards: 3, State: []int32{0, 0, 1, 2}, Input: map[string][]int32{"in": {0, 1, 1}}},
 		inputs: map[client.TopicPartition]input{
-			{Topic: "in"}: {10, 10, 10, 9e6}, {Topic: "in", Partition: 1}: {10, 15, 15, 7e6}, {Topic: "in", Partition: 2}: {10, 11, 11, offsetmeta.NoWatermark},
-			{Topic: "p.intake.web"}: {1, 3, 3, 8e6},
+			{Topic: "in"}: {10, 9e6, 10, 10, time.Time{}}, {Topic: "in", Partition: 1}: {4, 7e6, 10, 15, ago(2)},
+			{Topic: "in", Partition: 2}: {10, offsetmeta.NoWatermark, 10, 11, ago(1)},
+			{Topic: "p.intake.web"}:     {1, 8e6, 1, 3, time.Time{}},
 		},
 		workers: []membership.Worker{
 			{Name: "a", Assigned: []int{0, 2}}, {Name: "b", Assigned: []int{1}, Follow: []int32{2}},
@@ -33,10 +34,10 @@ func threeShards(shards ...shardFacts) *facts {
 }
 
 func TestShares(t *testing.T) {
-	behind := shardFacts{epoch: 7, committed: ago(1), draining: true, report: monitor.Stats{RowsIn: 20, Lag: monitor.Lag{Time: time.Second}}}
+	behind := shardFacts{epoch: 7, committed: ago(1), draining: true, rows: 20}
 	got := threeShards(shardFacts{epoch: 8, committed: now}, behind, shardFacts{epoch: 8, committed: now}).overview()
 	want := Overview{
-		Status: monitor.StatusRunning, Epoch: 7, LastCommit: ago(1), Watermark: time.Unix(7, 0).UTC(), Offsets: 31,
+		Status: monitor.StatusRunning, Epoch: 7, LastCommit: ago(1), Watermark: time.Unix(7, 0).UTC(), Offsets: 25,
 		Lag: monitor.Lag{Known: true, Rows: 8, Time: 2 * time.Second},
 		Shards: []Shard{
 			{"a", []string{"c", "d"}, 2, 2, 8, now, false, 0, monitor.Lag{Known: true, Rows: 2}, time.Unix(8, 0).UTC()},

@@ -15,7 +15,7 @@ import (
 // committed.UnknownReading.
 func Reads(ctx context.Context, c *client.Client, pipeline string) (map[string]committed.Reading, error) {
 	last := &New(pipeline, nil).last
-	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix); err == nil && last.AtMs != 0 {
+	if err := last.catchUp(ctx, c, pipeline+topicname.SplitsSuffix, 0); err == nil && last.AtMs != 0 {
 		return last.Reads, nil
 	}
 	offsets, err := c.FetchOffsets(ctx, pipeline, false)

@@ -92,32 +92,52 @@ func (o *observer) Committed(ctx context.Context, _ *commit.Epoch) error {
 	return nil
 }
 
-// counters counts an epoch's rows and losses once it has committed.
+// counters adds an epoch's rows to the totals in its record, and counts its rows and losses once it has committed.
 type counters struct {
 	commit.NopParticipant
 	progress *monitor.Progress
-	// Progress.RowsOut at the last commit or when the execution began, and at the latest attempt to commit.
-	rowsOutBefore, rowsOut int64
-	discards               []monitor.Lost // see Shard.Discard
+	last     *committed.Epoch
+	rowsOut  int64          // of the latest attempt to commit
+	discards []monitor.Lost // see Shard.Discard
 }
 
-func (c *counters) Record(context.Context, *commit.Epoch) error {
-	c.rowsOut = c.progress.RowsOut()
+func (c *counters) Record(_ context.Context, e *commit.Epoch) error {
+	open := c.progress.OpenTotals(e.Rows())
+	c.rowsOut, e.Outcome.Totals = open.Pipeline().Out, monitor.SumTotals(c.last.Totals, open)
 	return nil
 }
 
 func (c *counters) Committed(_ context.Context, e *commit.Epoch) error {
 	p := c.progress
 	p.ShowResults()
+	p.ResetTotals()
+	c.showTotals()
 	p.CommitLosses(e.Outcome.Epoch, e.Tentative)
 	for _, l := range c.discards {
 		p.Lose(l.Node, l.Kind, l.Rows, l.Text)
 	}
 	p.Commits.Add(1)
-	p.RowsWritten.Add(c.rowsOut - c.rowsOutBefore)
+	p.RowsWritten.Add(c.rowsOut)
 	p.RowsIn.Add(e.Rows())
-	c.rowsOutBefore, c.discards = c.rowsOut, nil
+	c.discards = nil
 	return nil
+}
+
+func (c *counters) Aborted(context.Context) error {
+	c.progress.ResetTotals()
+	return nil
+}
+
+// showTotals publishes the last epoch's totals, unless they are only one shard's.
+func (c *counters) showTotals() {
+	switch {
+	case c.last.Layout.Distributed():
+		c.progress.ShowTotals(nil)
+	case c.last.FoundNone() && c.last.Totals == nil:
+		c.progress.ShowTotals(monitor.Totals{})
+	default:
+		c.progress.ShowTotals(c.last.Totals)
+	}
 }
 
 // Discard sets the losses to report once the first commit after a take-over has succeeded. Until that commit the rows

@@ -101,7 +101,6 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	if err != nil {
 		return nil, nil, err
 	}
-	s.counters.rowsOutBefore = s.Progress.RowsOut()
 	g, err := s.build(ctx, starts, s.Plan.Graph.Changefeeds(), s.Plan.CodePacedTo(s.EpochMax))
 	if err != nil {
 		return nil, nil, err

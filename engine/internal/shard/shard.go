@@ -171,7 +171,8 @@ func New(o Options) *Shard {
 		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.reportRetry}
-	s.ledgers, s.counters.progress = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
+	s.ledgers = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress}
+	s.counters = counters{progress: o.Progress, last: s.Last}
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.points = rewindPoints{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.doubts.Options, s.doubts.last = &s.Options, s.Last

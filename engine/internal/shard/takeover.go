@@ -111,6 +111,7 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	if err != nil {
 		return err
 	}
+	s.counters.showTotals()
 	s.doubts.drainReported() // the doubts concern epochs that were not committed
 	s.ledgers.close()
 	s.State.Partitions = nil

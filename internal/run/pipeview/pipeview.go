@@ -38,6 +38,8 @@ type Pipeline struct {
 	LastCommit  time.Time        `json:"last_commit,omitzero"`
 	Late        *int64           `json:"late,omitempty"`
 	Errors      *int64           `json:"errors,omitempty"`
+	CountedFrom time.Time        `json:"counted_from,omitzero"`
+	Causes      []Cause          `json:"causes,omitempty"`
 	Losses      []Loss           `json:"losses,omitempty"`
 	Suspended   []SuspendedTable `json:"suspended_tables,omitempty"`
 	Delays      []Delay          `json:"delays,omitempty"`
@@ -47,6 +49,8 @@ type Pipeline struct {
 	Nodes       []Node           `json:"nodes,omitempty"`
 	Edges       []Edge           `json:"edges,omitempty"`
 	Sharing
+
+	Totals engine.Totals `json:"-"` // see SetTotals
 }
 
 // LastError is the JSON of an engine.LastError.
@@ -55,6 +59,14 @@ type LastError struct {
 	Worker  string    `json:"worker,omitempty"`
 	At      time.Time `json:"at,omitzero"`
 	Refused bool      `json:"refused,omitempty"`
+}
+
+// Cause is the JSON of an engine.Cause.
+type Cause struct {
+	Node    string    `json:"node"`
+	Pattern string    `json:"pattern"`
+	Rows    int64     `json:"rows"`
+	Last    time.Time `json:"last"`
 }
 
 // Loss is the JSON of an engine.Loss.
@@ -168,12 +180,9 @@ func Of(name string, o engine.Overview) Pipeline {
 	if o.Pause != nil {
 		p.Pause = &Pause{o.Pause.By, o.Pause.Reason, Time(o.Pause.At), o.Held}
 	}
-	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil && (o.Stats.Lag.Known || len(o.Shards) > 1))
+	p.SetLag(o.Lag)
+	p.SetTotals(o.Totals)
 	if s := o.Stats; s != nil {
-		p.RowsIn = &s.RowsIn
-		p.RowsOut = &s.RowsWritten
-		p.Late = &s.Late
-		p.Errors = &s.Errors
 		if o.Status == engine.StatusRunning { // a lost worker has left its last report
 			p.Delays = DelaysOf(s.Delays)
 		}
@@ -181,11 +190,31 @@ func Of(name string, o engine.Overview) Pipeline {
 			p.Migrations = MigrationsOf(s.Nodes)
 		}
 		for _, n := range s.Nodes {
-			p.Nodes = append(p.Nodes, NodeOf(n, n.StateBytes > 0 || n.StateKeys > 0))
+			p.Nodes = append(p.Nodes, NodeOf(n, o.Totals, n.StateBytes > 0 || n.StateKeys > 0))
 		}
 	}
 	return p
 }
+
+// SetTotals sets the pipeline's counts of rows and its causes, unless t is nil.
+func (p *Pipeline) SetTotals(t engine.Totals) {
+	if t == nil {
+		return
+	}
+	c := t.Pipeline()
+	p.RowsIn, p.RowsOut = &c.In, &c.Out
+	p.Late, p.Errors = &c.Late, &c.Failed
+	p.Totals, p.Causes = t, nil
+	if c.FirstMs != 0 {
+		p.CountedFrom = Time(time.UnixMilli(c.FirstMs))
+	}
+	for _, cause := range t.Causes() {
+		p.Causes = append(p.Causes, Cause{cause.Node, cause.Pattern, cause.Rows, Time(cause.Last)})
+	}
+}
+
+// SetLag sets the pipeline's lag, as far as it is known.
+func (p *Pipeline) SetLag(l engine.Lag) { p.LagRows, p.LagSeconds = lagOf(l) }
 
 // LossesOf returns the JSON of losses.
 func LossesOf(losses []engine.Loss) (all []Loss) {
@@ -217,9 +246,10 @@ func DelaysOf(delays []engine.Delay) (all []Delay) {
 	return all
 }
 
-// NodeOf returns a node's counters, without rates and errors.
-func NodeOf(s engine.NodeStats, keyed bool) Node {
-	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: s.In, RowsOut: s.Out, Late: s.Late, Errors: s.Errors, TooOld: s.TooOld, NoTopic: s.NoTopic, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
+// NodeOf returns a node's totals and state, without rates and errors.
+func NodeOf(s engine.NodeStats, t engine.Totals, keyed bool) Node {
+	c := t.Node(s.Kind, s.Name)
+	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: c.In, RowsOut: c.Out, Late: c.Late, Errors: c.Failed, TooOld: s.TooOld, NoTopic: s.NoTopic, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
 	if s.Remote.Reported && s.Remote.BacklogBytes >= 0 {
 		n.Backlog = &s.Remote.BacklogBytes
 	}
@@ -243,11 +273,11 @@ func NodeID(kind dsl.Kind, name string) string {
 	return name
 }
 
-// lagOf returns a lag's rows and, if it is timed, its seconds. Both are nil if it is unknown.
-func lagOf(l engine.Lag, timed bool) (rows *int64, seconds *float64) {
+// lagOf returns a lag's rows and seconds. Each is nil if it is unknown.
+func lagOf(l engine.Lag) (rows *int64, seconds *float64) {
 	if l.Known {
 		rows = &l.Rows
-		if timed {
+		if l.Rows == 0 || l.Time > 0 {
 			seconds = new(l.Time.Round(time.Millisecond).Seconds())
 		}
 	}

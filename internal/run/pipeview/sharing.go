@@ -68,9 +68,8 @@ func SharingOf(o engine.Overview) (s Sharing) {
 			Shard: k, Worker: from.Worker, Standbys: from.Standbys, StatePartitions: from.StatePartitions, InputPartitions: from.InputPartitions,
 			Epoch: from.Epoch, LastCommit: Time(from.LastCommit), Draining: from.Draining, Watermark: Time(from.Watermark),
 		}
-		spread := len(o.Shards) > 1
-		shard.LagRows, shard.LagSeconds = lagOf(from.Lag, spread)
-		if spread {
+		shard.LagRows, shard.LagSeconds = lagOf(from.Lag)
+		if len(o.Shards) > 1 {
 			shard.RowsIn = &from.Rows
 		}
 		s.Shards = append(s.Shards, shard)

@@ -44,7 +44,7 @@ export class Feed {
   }
 
   /**
-   * @template {{seq: number}} T
+   * @template {{seq: number | string}} T
    * @param {Column<T>[]} columns @param {T[]} rows newest first
    * @param {(row: T) => import("../../lib/dom.js").Child} detail
    */

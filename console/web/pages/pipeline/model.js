@@ -38,6 +38,8 @@ const STALL_SECONDS = 10;
  * @property {string} [last_commit]
  * @property {number} [late]
  * @property {number} [errors]
+ * @property {string} [counted_from] when the counts of rows began
+ * @property {Cause[]} [causes]
  * @property {Loss[]} [losses]
  * @property {{text: string, stalled?: boolean}[]} [delays]
  * @property {{text: string}[]} [empty_topics]
@@ -51,6 +53,7 @@ const STALL_SECONDS = 10;
  * @property {{for_shards: number[], seconds: number}} [waiting]
  */
 
+/** @typedef {{node: string, pattern: string, rows: number, last: string}} Cause */
 /** @typedef {{node: string, kind: string, rows?: number, text: string, first: string, last: string, serious?: string}} Loss */
 
 /**

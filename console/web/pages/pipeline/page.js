@@ -24,15 +24,20 @@ import { isShared, waitingNotice, workersPart } from "./workers.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Graph, Part, Pipeline, Stats } from "./model.js" */
+/** @typedef {{el: import("../../lib/dom.js").Child, update?: (pipeline: Pipeline) => void}} RemotePart */
 
-/** @type {[string, (p: Pipeline) => import("../../lib/dom.js").Child][]} */
-const FIGURES = [
-  ["Rows in", (p) => flowFigure(p.rows_in_per_second, p.rows_in, isOver(p))],
-  ["Rows out", (p) => flowFigure(p.rows_out_per_second, p.rows_out, isOver(p))],
-  ["Lag", lagFigure],
-  ["Watermark", (p) => timeFigure(p.watermark)],
-  ["Last commit", commitFigure],
-];
+/** @param {Page} page @returns {Figures<Pipeline>} */
+function pipelineFigures(page) {
+  return new Figures([
+    ["Rows in", (p) => flowFigure(p.rows_in_per_second, p.rows_in, isOver(p))],
+    ["Rows out", (p) => flowFigure(p.rows_out_per_second, p.rows_out, isOver(p))],
+    ["Lag", lagFigure],
+    ["Watermark", (p) => timeFigure(p.watermark)],
+    ["Last commit", commitFigure],
+    ["Late", (p) => rejectedFigure(p.late, linkTo(page, { view: "late" }))],
+    ["Errors", (p) => rejectedFigure(p.errors, linkTo(page, { view: "errors" }))],
+  ]);
+}
 
 /**
  * Shows a pipeline. It waits for one that is not there, which after a restart is a matter of moments.
@@ -62,33 +67,37 @@ export function pipelinePage(page, dashboard = new Dashboard(page)) {
  */
 function remoteView(page, dashboard, signal) {
   const state = h("span");
-  const figures = new Figures([
-    ...FIGURES,
-    ["Late", (p) => rejectedFigure(p.late)],
-    ["Errors", (p) => rejectedFigure(p.errors)],
-  ]);
+  const figures = pipelineFigures(page);
   const chart = throughput(["in", "out"]);
   const [facts, notices, about] = [h("span"), h("div", { class: "stack" }), h("div")];
   const pause = pauseButton();
   const workers = workersPart(page);
   const nodes = nodeTotals();
   const [nav, body] = [h("div"), h("div", { class: "page" })];
+  /** @type {{view: string | null, title: string, open: (signal: AbortSignal) => RemotePart}[]} */
+  const views = [
+    { view: null, title: "Overview", open: () => ({ el: [about, workers.el, nodes.el, chart.el] }) },
+    { view: "dashboard", title: "Dashboard", open: (signal) => ({ el: dashboard.open(signal).el }) },
+    { view: "errors", title: "Errors", open: rejectedTab(page, undefined, "error") },
+    { view: "late", title: "Late rows", open: rejectedTab(page, undefined, "late") },
+  ];
   let visit = new AbortController();
+  /** @type {RemotePart} */
+  let part;
   function follow() {
     visit.abort();
     visit = new AbortController();
-    const charts = page.query.get("view") === "dashboard";
+    const current = views.find(({ view }) => view === page.query.get("view")) ?? views[0];
     patch(
       nav,
-      tabs("Views", [
-        ["Overview", linkTo(page), !charts],
-        ["Dashboard", linkTo(page, { view: "dashboard" }), charts],
-      ]),
+      tabs(
+        "Views",
+        views.map(({ view, title }) => [title, linkTo(page, { view }), view === current.view]),
+      ),
     );
-    fill(
-      body,
-      charts ? dashboard.open(AbortSignal.any([signal, visit.signal])).el : [about, workers.el, nodes.el, chart.el],
-    );
+    part = current.open(AbortSignal.any([signal, visit.signal]));
+    fill(body, part.el);
+    if (shown) part.update?.(shown);
   }
   /** @type {Pipeline | undefined} */
   let shown;
@@ -101,6 +110,7 @@ function remoteView(page, dashboard, signal) {
       page.onQuery = follow;
       follow();
     }
+    part.update?.(pipeline);
     dashboard.update(pipeline);
     patch(state, pipelineBadge(pipeline));
     patch(facts, factsLine(pipeline));
@@ -160,11 +170,7 @@ class Run {
       { view: "late", title: "Late rows", open: rejectedTab(page, graph, "late") },
       { view: "workers", title: "Workers", open: () => workers },
     ];
-    this.#figures = new Figures([
-      ...FIGURES,
-      ["Late", (p) => rejectedFigure(p.late, linkTo(page, { view: "late" }))],
-      ["Errors", (p) => rejectedFigure(p.errors, linkTo(page, { view: "errors" }))],
-    ]);
+    this.#figures = pipelineFigures(page);
     fill(
       page.root,
       head(page, [this.#state, this.#facts], this.#pause.el, stats.description),

@@ -56,7 +56,7 @@ export function nodePanel(page, graph, node) {
       // It has no role, or a screen reader would announce every failed row.
       patch(
         problem,
-        stats.last_error && set(notice("bad", h("b", null, "Last error: "), stats.last_error), { role: null }),
+        stats.last_error && set(notice("bad", h("b", null, "Last error at this worker: "), stats.last_error), { role: null }),
       );
     },
   };
@@ -101,19 +101,20 @@ function panel(page, title, about, ...content) {
 
 /** @param {Page} page @param {GraphNode} node @returns {Figures<NodeStats>} */
 function nodeFigures(page, { id, kind }) {
-  const errors = linkTo(page, { view: "errors", node: id });
+  const [errors, late] = ["errors", "late"].map((view) => linkTo(page, { view, node: id }));
   return new Figures([
     ["Rows in", (n) => (kind === "source" ? flowFigure() : flowFigure(n.rows_in_per_second, n.rows_in))],
     ["Rows out", (n) => (kind === "sink" ? flowFigure() : flowFigure(n.rows_out_per_second, n.rows_out))],
     ["Busy", (n) => noted(percent(n.busy), `${percent(n.waiting)} waiting`)],
     ["Watermark", (n) => timeFigure(n.watermark)],
-    ["Errors", (n) => noted(countLink(n.errors, errors), leftOut(n))],
+    ["Errors", (n) => noted(countLink(n.errors, errors), leftOut(n, late))],
   ]);
 }
 
-/** @param {NodeStats} n */
-function leftOut(n) {
-  return n.too_old ? `and ${compact(n.too_old)} too old` : `and ${compact(n.late)} late`;
+/** @param {NodeStats} n @param {string} lateRows their address */
+function leftOut(n, lateRows) {
+  if (n.too_old) return `and ${compact(n.too_old)} too old`;
+  return n.late ? ["and ", h("a", { href: lateRows }, `${compact(n.late)} late`)] : "and 0 late";
 }
 
 /** @returns {Figures<Required<NodeStats>>} */

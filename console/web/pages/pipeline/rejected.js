@@ -1,29 +1,34 @@
-// The tabs "Errors" and "Late rows": each row with its cause and its record. Equal errors share a line.
+// The tabs "Errors" and "Late rows". The counts are the pipeline's committed totals. The rows come from the topics that
+// keep them, or else from a worker's sample.
 
-import { groupAlike } from "../../lib/alike.js";
+import { get, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
-import { integer, plural, time } from "../../lib/format.js";
+import { integer, NONE, plural, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { codeBlock, textView } from "../../ui/json.js";
-import { field, select } from "../../ui/parts.js";
+import { failure, field, notice, select } from "../../ui/parts.js";
 import { Feed } from "./feed.js";
 import { linkTo } from "./model.js";
+import { moment, sentence } from "./status.js";
 
 /** @import { Page } from "../../lib/router.js" */
-/** @import { Graph, Part } from "./model.js" */
+/** @import { Cause, Graph, Pipeline } from "./model.js" */
 
 /**
  * @typedef {object} Rejected
- * @property {number} seq
+ * @property {number} seq in a topic, its offset
+ * @property {string} [kept_in] the topic; absent for a row of the sample
+ * @property {number} [kept_partition]
  * @property {"error" | "late"} kind
  * @property {string} node
  * @property {string} time
  * @property {string} cause
+ * @property {string} pattern
  * @property {string} [position]
  * @property {string} [source]
  * @property {boolean} decoded then record is the row as the node received it
  * @property {string} record
- * @property {string} [original] the text in a file that the row was decoded from
+ * @property {string} [original] the text that the row was decoded from
  * @property {"text" | "base64"} encoding
  * @property {boolean} truncated
  * @property {string} [topic]
@@ -31,7 +36,10 @@ import { linkTo } from "./model.js";
  * @property {string} [offset]
  */
 
-const ROWS_PER_NODE = 100; // so that a flood from one node does not hide another node's rows
+const READ_EVERY_MS = 2000;
+const NO_ROWS =
+  "No such row is among the latest in a topic, or in this console's sample. To keep failed and late rows, " +
+  "add a topic sink with from: errors.";
 
 const KINDS = /** @type {const} */ ({
   error: {
@@ -42,86 +50,153 @@ const KINDS = /** @type {const} */ ({
   late: { view: "late", noun: "late row", hint: "A row that arrives too far behind the watermark appears here." },
 });
 
-/** @typedef {Rejected & {alike: Rejected[]}} Group its newest row, and all its rows */
+/**
+ * @typedef {object} Line a late row, or a cause
+ * @property {string} seq
+ * @property {string} node
+ * @property {string} cause
+ * @property {string} time
+ * @property {number} [count] absent if the totals lack it, like the row that has stopped the pipeline
+ * @property {Rejected[]} rows newest first
+ */
 
-/** @type {import("../../ui/table.js").Column<Group>} */
-const COUNT = { title: "Rows", value: (group) => group.alike.length, numeric: true };
+/** @type {import("../../ui/table.js").Column<Line>} */
+const COUNT = { title: "Rows", value: (line) => line.count, text: (line) => integer(line.count), numeric: true };
 
-/** @param {Page} page @param {Graph} graph @param {Rejected["kind"]} kind @returns {() => Part} */
+/**
+ * Returns a tab that reads its rows again only when the totals or the state have changed.
+ * @param {Page} page @param {Graph | undefined} graph absent for a pipeline in another process
+ * @param {Rejected["kind"]} kind
+ */
 export function rejectedTab(page, graph, kind) {
   const { view, noun, hint } = KINDS[kind];
-  /** @type {Rejected[]} newest first */
-  let kept = [];
-  return () => {
+  /** @type {{rows: Rejected[], missing?: string[]} | undefined} */
+  let answer;
+  return (/** @type {AbortSignal} */ signal) => {
     const node = page.query.get("node");
-    const [feed, summary] = [new Feed(`${noun}s`), h("span", { class: "muted" })];
-    /** @param {{rows: Rejected[]}} more */
-    function rejected(more) {
-      const fresh = more.rows.filter((row) => row.kind === kind && row.seq > (kept[0]?.seq ?? -1));
-      kept = newestPerNode([...fresh.reverse(), ...kept]);
-      const rows = kept.filter((row) => !node || row.node === node);
-      if (kind === "late") feed.show(columns(page), rows, (row) => detail(graph, row));
-      else feed.show([COUNT, ...columns(page)], groupAlike(rows), (group) => groupDetail(graph, group));
-    }
-    rejected({ rows: [] });
+    const [feed, summary, about, problem] = [new Feed(`${noun}s`), h("span"), h("p", { class: "muted" }), h("div")];
     const all = node && h("a", { href: linkTo(page, { view }) }, "Show all components");
+    /** @type {Pipeline} */
+    let stats;
+    let [seen, readsDue, readAt] = ["", 0, 0];
+
+    async function read() {
+      readAt = Infinity;
+      try {
+        answer = await get(url(["pipelines", page.params.name, "rejected"]), signal);
+        readsDue--;
+        patch(problem, answer?.missing && notice("warn", answer.missing.flatMap(sentence)));
+      } catch (error) {
+        if (signal.aborted) return;
+        patch(problem, failure(error));
+      }
+      readAt = Date.now();
+      draw();
+    }
+    function draw() {
+      const total = (node ? stats.nodes?.find(({ id }) => id === node) : stats)?.[view];
+      const rows = (answer?.rows ?? []).filter((row) => !node || isAt(row, node)).reverse();
+      const causes = (stats.causes ?? []).filter((cause) => !node || isAt({ node }, cause.node));
+      const lines = kind === "late" ? rows.filter((row) => row.kind === kind).map(lineOf) : byCause(causes, rows);
+      feed.show([...(kind === "late" ? [] : [COUNT]), ...columns(page)], lines, (line) => lineDetail(graph, line));
+      const since = stats.counted_from && [" since ", moment(stats.counted_from)];
+      patch(summary, total != null && [plural(total, noun), node && ` at ${node}`, since]);
+      patch(about, origins(lines));
+      if (!answer && !problem.firstChild) feed.whenEmpty("Loading…", hint);
+      else if (total === 0) feed.whenEmpty(`No ${noun}s`, hint);
+      else feed.whenEmpty("No rows to show", NO_ROWS);
+    }
     return {
-      el: h("div", { class: "stack rejected" }, h("div", { class: "toolbar" }, summary, all, feed.controls), feed.el),
-      query: { rejected: "true" },
-      events: { rejected },
-      update(stats) {
-        const total = (node ? stats.nodes.find(({ id }) => id === node) : stats)?.[view] ?? 0;
-        patch(
-          summary,
-          plural(total, noun),
-          node && ` at ${node}`,
-          total > ROWS_PER_NODE && `; the last ${integer(ROWS_PER_NODE)} of each component are shown`,
-        );
-        feed.whenEmpty(total ? "Loading…" : `No ${noun}s`, hint);
+      el: h(
+        "div",
+        { class: "stack rejected" },
+        h("div", { class: "toolbar" }, summary, all, feed.controls),
+        problem,
+        feed.el,
+        about,
+      ),
+      /** @param {Pipeline} now */
+      update(now) {
+        stats = now;
+        // A commit reaches its topics one after the other, so the first read can be too early.
+        const version = `${now[view]} ${now.state}`;
+        if (version !== seen) [seen, readsDue] = [version, readAt === Infinity ? 3 : 2];
+        if (readsDue > 0 && Date.now() - readAt >= READ_EVERY_MS) read();
+        draw();
       },
     };
   };
 }
 
-/** @param {Rejected[]} rows newest first */
-function newestPerNode(rows) {
-  const counts = new Map();
-  return rows.filter(({ node }) => {
-    counts.set(node, (counts.get(node) ?? 0) + 1);
-    return counts.get(node) <= ROWS_PER_NODE;
-  });
+/**
+ * Reports whether a row is of a component. A topic names the parts of a component, and a sink without its prefix.
+ * @param {{node: string}} row @param {string} id
+ */
+function isAt({ node }, id) {
+  return [node, `sink.${node}`].includes(id) || node.startsWith(`${id}.`) || node.startsWith(`${id}__`);
 }
 
-/** @param {Page} page @returns {import("../../ui/table.js").Column<Rejected>[]} */
-function columns(page) {
+/** @param {Rejected} row @returns {Line} */
+function lineOf(row) {
+  const { node, cause, time } = row;
+  return { seq: `${row.kept_in} ${row.kept_partition} ${row.seq}`, node, cause, time, rows: [row] };
+}
+
+/** Returns a line for each cause, with its rows. @param {Cause[]} causes @param {Rejected[]} rows newest first */
+function byCause(causes, rows) {
+  /** @type {(Line & {pattern: string})[]} */
+  const lines = causes.map(({ node, pattern, rows: count, last }) => {
+    return { seq: `${node} ${pattern}`, node, pattern, cause: pattern, time: last, count, rows: [] };
+  });
+  for (const row of rows) {
+    const line = lines.find(({ node, pattern }) => pattern === row.pattern && isAt(row, node));
+    if (line?.rows.push(row) === 1) line.cause = row.cause;
+    if (!line && row.kind === "error")
+      lines.push({ ...lineOf(row), seq: `${row.node} ${row.pattern}`, pattern: row.pattern });
+  }
+  return lines;
+}
+
+/** Says where the rows on screen come from. @param {Line[]} lines */
+function origins(lines) {
+  const topics = new Set(lines.flatMap((line) => line.rows.map((row) => row.kept_in)));
+  const sampled = topics.delete(undefined);
+  const links = [...topics].flatMap((name, i) => [i > 0 && ", ", h("a", { href: href(["topics", `${name}`]) }, name)]);
   return [
-    { title: "Seen (UTC)", value: (row) => row.seq, text: (row) => time(row.time), mono: true, optional: true },
-    { title: "Component", value: (row) => row.node, link: (row) => linkTo(page, { node: row.node }) },
+    links.length > 0 && ["These are the latest rows in ", ...links, ". "],
+    sampled && `${links.length ? "The others" : "The rows"} are a sample of what this worker has seen since it started.`,
+  ].flat();
+}
+
+/** @param {Page} page @returns {import("../../ui/table.js").Column<Line>[]} */
+function columns(page) {
+  /** @param {Line} line */
+  const record = ({ rows: [row] }) =>
+    !row ? NONE : row.encoding === "text" ? (row.original ?? row.record) : "(not text)";
+  return [
+    { title: "Seen (UTC)", value: (line) => line.time, text: (line) => time(line.time), mono: true, optional: true },
+    { title: "Component", value: (line) => line.node, link: (line) => linkTo(page, { node: line.node }) },
     {
       title: "Cause",
-      value: (row) => row.cause,
-      cell: (row) => h("span", { class: "clamped" }, row.cause),
+      value: (line) => line.cause,
+      cell: (line) => h("span", { class: "clamped" }, line.cause),
       grow: true,
     },
-    {
-      title: "Record",
-      text: (row) => (row.encoding === "text" ? (row.original ?? row.record) : "(not text)"),
-      mono: true,
-      optional: true,
-    },
+    { title: "Record", text: record, mono: true, optional: true },
   ];
 }
 
-/** @param {Graph} graph @param {Group} group */
-function groupDetail(graph, { alike }) {
-  const shown = h("div", { class: "stack" }, detail(graph, alike[0]));
-  if (alike.length === 1) return shown;
-  const options = alike.map((row, i) => [String(i), `${alike.length - i}: ${time(row.time)} ${row.position ?? ""}`]);
-  const chooser = select(options, "0", (i) => fill(shown, detail(graph, alike[Number(i)])));
-  return [h("div", { class: "toolbar" }, field(`One of ${alike.length} rows with this error`, chooser)), shown];
+/** @param {Graph | undefined} graph @param {Line} line */
+function lineDetail(graph, { cause, rows }) {
+  if (rows.length === 0) return [h("b", null, cause), h("p", { class: "muted" }, NO_ROWS)];
+  const shown = h("div", { class: "stack" }, detail(graph, rows[0]));
+  if (rows.length === 1) return shown;
+  const options = rows.map((row, i) => [String(i), `${rows.length - i}: ${time(row.time)} ${row.position ?? ""}`]);
+  const chooser = select(options, "0", (i) => fill(shown, detail(graph, rows[Number(i)])));
+  return [h("div", { class: "toolbar" }, field(`One of ${rows.length} recent rows with this error`, chooser)), shown];
 }
 
-/** @param {Graph} graph @param {Rejected} row */
+/** @param {Graph | undefined} graph @param {Rejected} row */
 function detail(graph, row) {
   const { cause, node, decoded, record, original, encoding, truncated, topic, partition, offset } = row;
   const reached = `This is the row as it reached ${node}. `;
@@ -133,21 +208,23 @@ function detail(graph, row) {
   ];
   const topicLink =
     topic && h("a", { href: href(["topics", topic], { partition, from: offset }) }, "Open the original record");
+  const kept = { partition: row.kept_partition ?? 0, from: row.seq };
+  const keptLink = row.kept_in && h("a", { href: href(["topics", row.kept_in], kept) }, `Open it in ${row.kept_in}`);
   return [
     h("b", null, cause),
-    h("p", { class: "muted" }, notes, topicLink),
+    h("p", { class: "muted" }, notes, topicLink, topicLink && keptLink && " · ", keptLink),
     ...(original ? [codeBlock(original), h("p", { class: "muted" }, reached)] : []),
     encoding === "text" ? textView(record) : codeBlock(hex(record)),
   ];
 }
 
-/** Says where the original record is. @param {Graph} graph @param {Rejected} row */
-function origin(graph, { source, position }) {
+/** Says where the original record is. @param {Graph | undefined} graph @param {Rejected} row */
+function origin(graph, { source, position, topic }) {
   const [, split, number] = position?.match(/^(.*):(\d+)$/s) ?? [];
-  if (!number) return "It has no single original record. ";
-  const verb = graph.nodes.find(({ id }) => id === source)?.verb;
+  if (!number) return "Its original record is not known. ";
+  const verb = graph?.nodes.find(({ id }) => id === source)?.verb;
   if (verb === "file") return `From line ${number} of ${split}. `;
-  return verb === "topic" ? `From offset ${number} of ${split}. ` : `From source ${source}, position ${position}. `;
+  return topic || verb === "topic" ? `From offset ${number} of ${split}. ` : `From source ${source}, position ${position}. `;
 }
 
 /** @param {string} base64 */

@@ -88,7 +88,7 @@ export function rejectBadges({ late, errors }) {
 
 /**
  * Returns a figure with a line of small print.
- * @param {import("../../lib/dom.js").Leaf} value @param {string | false} note
+ * @param {import("../../lib/dom.js").Leaf} value @param {import("../../lib/dom.js").Child} note
  */
 export function noted(value, note) {
   return [value, h("small", null, note)];
@@ -96,7 +96,7 @@ export function noted(value, note) {
 
 /** @param {number} [perSecond] @param {number} [total] */
 export function flowFigure(perSecond, total, over = false) {
-  if (over && total != null) return noted(integer(total), "in this run");
+  if (over && total != null) return noted(integer(total), "in total");
   return noted(rate(perSecond), total != null && plural(total, "row"));
 }
 
@@ -119,9 +119,9 @@ export function commitFigure(pipeline) {
   return noted(local && isOver(pipeline) ? `${time(at).split(" ")[1]}Z` : ago(at), `epoch ${integer(epoch)}`);
 }
 
-/** Returns a figure for late or failed rows. @param {number | undefined} count @param {string} [to] where they are shown */
+/** Returns a figure for late or failed rows. @param {number | undefined} count @param {string} to where they are shown */
 export function rejectedFigure(count, to) {
-  return noted(to ? countLink(count, to) : integer(count), "in this run");
+  return noted(countLink(count, to), "in total");
 }
 
 /** Returns a count that links to its rows, if there are any. @param {number | undefined} count @param {string} to */

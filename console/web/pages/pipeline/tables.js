@@ -2,7 +2,7 @@
 
 import { ApiError, get, reaches, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
-import { integer, plain, plural } from "../../lib/format.js";
+import { integer, plural, valueName } from "../../lib/format.js";
 import { isNumber } from "../../lib/series.js";
 import { jsonView } from "../../ui/json.js";
 import { button, empty, failure, field, notice, select } from "../../ui/parts.js";
@@ -233,5 +233,5 @@ function rowsTable({ name, columns }, rows) {
 
 /** @param {Field} column @returns {import("../../ui/table.js").Column<Line>} */
 function rowColumn(column) {
-  return { title: column.name, text: ({ row }) => plain(row[column.name]), numeric: isNumber(column), mono: true };
+  return { title: column.name, text: ({ row }) => valueName(row[column.name]), numeric: isNumber(column), mono: true };
 }

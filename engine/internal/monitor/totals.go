@@ -1,0 +1,159 @@
+package monitor
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// Totals counts the rows of a pipeline's committed epochs, over all its runs and workers. Each epoch stores the totals
+// in its own record, so they commit with the rows that they count. They never fall: a row that a rewind has read again
+// counts again. A Totals is replaced, never changed, and is nil if nothing is known.
+//
+// The keys are a stored format. Use the methods to read them:
+//
+//	(empty)     the pipeline
+//	NODE        a node; a sink's is sink.NAME
+//	NODE>PORT   a port, unless it is the node's only one
+//	NODE:CAUSE  the rows that have failed for one cause, at a node of the file or in its parts
+type Totals map[string]Count
+
+// Count is one entry of a Totals.
+type Count struct {
+	In     int64 `json:"in,omitzero"`
+	Out    int64 `json:"out,omitzero"`
+	Late   int64 `json:"late,omitzero"`
+	Failed int64 `json:"failed,omitzero"`
+	// FirstMs is the Unix time at which a pipeline's counting began, and LastMs that of a cause's latest row.
+	FirstMs int64 `json:"first_ms,omitzero"`
+	LastMs  int64 `json:"last_ms,omitzero"`
+}
+
+// Pipeline returns the rows that the sources have read, the sinks have got, and any node has refused. A late row
+// counts once, however many operators refuse it.
+func (t Totals) Pipeline() Count {
+	c := t[""]
+	for _, node := range t {
+		c.Late = max(c.Late, node.Late) // a record can become several rows
+	}
+	return c
+}
+
+// Node returns the rows of a node.
+func (t Totals) Node(kind dsl.Kind, name string) Count { return t[nodeKey(kind, name)] }
+
+// Edge returns the rows that a port has sent.
+func (t Totals) Edge(e dsl.Edge) int64 { return t[portKey(e)].Out }
+
+func nodeKey(kind dsl.Kind, name string) string {
+	if kind == dsl.Sink {
+		return "sink." + name
+	}
+	return name
+}
+
+func portKey(e dsl.Edge) string {
+	switch {
+	case e.From == nil:
+		return ">" + plan.ErrorsPort
+	case e.Port == plan.MainPort && len(e.From.Ports) == 0:
+		return e.From.Name
+	}
+	return e.From.Name + ">" + e.Port
+}
+
+// SumTotals returns the sum of two totals. If either is nil, it returns the other.
+func SumTotals(a, b Totals) Totals {
+	if a == nil {
+		return b
+	} else if b == nil {
+		return a
+	}
+	sum := maps.Clone(a)
+	for key, c := range b {
+		sum.add(key, c)
+	}
+	sum.limitCauses()
+	return sum
+}
+
+func (t Totals) add(key string, o Count) {
+	c := t[key]
+	first := min(cmp.Or(c.FirstMs, o.FirstMs), cmp.Or(o.FirstMs, c.FirstMs))
+	t[key] = Count{c.In + o.In, c.Out + o.Out, c.Late + o.Late, c.Failed + o.Failed, first, max(c.LastMs, o.LastMs)}
+}
+
+// TotalsFor returns the totals with which an edited pipeline continues. A renamed node keeps its entries, and a removed
+// one loses them.
+func TotalsFor(g *dsl.Graph, t Totals) Totals {
+	if t == nil {
+		return nil
+	}
+	heirs := map[string]string{"": ""}
+	for _, n := range g.Nodes {
+		if n.Was != "" {
+			heirs[nodeKey(n.Kind, n.Was)] = nodeKey(n.Kind, n.Name)
+		}
+	}
+	for _, n := range g.Nodes {
+		heirs[nodeKey(n.Kind, n.Name)] = nodeKey(n.Kind, n.Name)
+	}
+	kept := Totals{}
+	for key, c := range t {
+		end := strings.IndexAny(key+">", ">:")
+		if heir, ok := heirs[key[:end]]; ok {
+			kept.add(heir+key[end:], c)
+		}
+	}
+	return kept
+}
+
+// counted returns the shard's counters as they stand, committed or not.
+func (p *Progress) counted() Totals {
+	t, whole := make(Totals, len(p.stats)+1), Count{Out: p.RowsOut(), Late: p.LateRows.Load()}
+	for _, port := range p.edges {
+		t[portKey(port.edge)] = Count{Out: port.Rows.Load()}
+	}
+	for n, st := range p.stats {
+		c := Count{In: st.In.Load(), Late: st.Late.Load(), Failed: st.Errors.Load()}
+		for _, port := range st.outputs {
+			c.Out += port.Rows.Load()
+		}
+		t[nodeKey(n.Kind, n.Name)] = c
+		whole.Failed += c.Failed
+	}
+	t[""] = whole
+	return t
+}
+
+// OpenTotals returns what the shard has counted since the last ResetTotals, for an epoch whose sources have read
+// rowsIn. No task may be running.
+func (p *Progress) OpenTotals(rowsIn int64) Totals {
+	now := time.Now().UnixMilli()
+	open := Totals{"": {In: rowsIn, FirstMs: now}}
+	for key, c := range p.counted() {
+		if was := p.totalsBefore[key]; c != was {
+			open.add(key, Count{In: c.In - was.In, Out: c.Out - was.Out, Late: c.Late - was.Late, Failed: c.Failed - was.Failed})
+		}
+	}
+	for n, st := range p.stats {
+		st.causes.addTo(open, n, now)
+	}
+	open.limitCauses()
+	return open
+}
+
+// ResetTotals ends what OpenTotals covers, because it is committed or undone. No task may be running.
+func (p *Progress) ResetTotals() {
+	p.totalsBefore = p.counted()
+	for _, st := range p.stats {
+		st.causes.reset()
+	}
+}
+
+// ShowTotals sets Stats.Totals.
+func (p *Progress) ShowTotals(t Totals) { p.totals.Store(&t) }

@@ -1,0 +1,94 @@
+package engine
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testkit/testwait"
+)
+
+// The counts began at zero with each run, and included the rows of an epoch that had failed.
+func TestTotalsCountEachCommittedRowOnce(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(totalsFile, Options{})
+		s.addAndExpect(1, 1)
+		s.addText(`{"v":"three"}`)
+		if w.wait() == nil {
+			t.Fatal("the run has not failed")
+		}
+		if c := s.expectState(StatusFailed).Totals.Pipeline(); c.In != 1 || c.Out != 1 || c.Failed != 0 {
+			t.Errorf("after a failure: %+v", c)
+		}
+
+		s.addText(`{"v":"four"}`)
+		w = s.start(strings.Replace(totalsFile, "topic: in,", "topic: in, on_error: drop,", 1), Options{})
+		s.addAndExpect(2, 3)
+		s.must(w.stop())
+		for _, totals := range []Totals{w.Stats().Totals, s.expectState(StatusStopped).Totals} {
+			c, causes := totals.Pipeline(), totals.Causes()
+			if c.In != 4 || c.Out != 2 || c.Failed != 2 || totals.Node(dsl.Operator, "t").In != 2 || len(causes) != 1 || causes[0].Rows != 2 {
+				t.Errorf("after a restart: %+v", totals)
+			}
+		}
+	})
+}
+
+// After a clean stop, the totals were those of the worker with shard 0.
+func TestTotalsSurviveChangesOfTheLayout(t *testing.T) {
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		var workers []*worker
+		expect := func() {
+			rows := int64(len(workers) * eventKeys * eventPartitions)
+			o := s.awaitOverview(Observe("p"), "the totals", func(o Overview) bool { return o.Totals.Pipeline().In >= rows && o.Lag.Rows == 0 })
+			if got := o.Totals.Pipeline().In; got != rows {
+				t.Fatalf("%d workers have read %d rows, want %d", len(workers), got, rows)
+			}
+		}
+		for _, name := range []string{"a", "b", "c"} {
+			if workers = append(workers, s.join(name, Options{})); len(workers) > 1 {
+				s.awaitShards(workers[0], len(workers))
+			}
+			s.fill()
+			expect()
+		}
+		s.must(errors.Join(workers[0].stop(), workers[1].stop(), workers[2].stop()))
+		expect()
+	})
+}
+
+// The lag's time counted from the last commit, or from the worker's start. Its rows included deleted records.
+func TestLagIsOfTheRowsThatWait(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(totalsFile, Options{})
+		s.addAndExpect(1, 1)
+		s.pause()
+		s.must(w.stop())
+		expect := func(who string, lag func() Lag, rows int64, written time.Time) {
+			t.Helper()
+			testwait.Until(t, who, func() bool { return lag().Rows == rows })
+			if age := lag().Time; (age - time.Since(written)).Abs() > 5*time.Second { // in virtual time
+				t.Errorf("%s: the oldest of %d rows is %v old, want %v", who, rows, age, time.Since(written))
+			}
+		}
+		var written []time.Time
+		for range 3 {
+			time.Sleep(time.Minute)
+			written = append(written, time.Now())
+			s.addText(`{"v":1}`)
+		}
+		logged := func() Lag {
+			return s.awaitOverview(Observe("p"), "an overview", func(Overview) bool { return true }).Lag
+		}
+		expect("without a worker", logged, 3, written[0])
+		w = s.start(totalsFile, Options{})
+		own := func() Lag { return w.Stats().Lag }
+		expect("the worker", own, 3, written[0])
+		expect("the log", logged, 3, written[0])
+		s.trimBefore("in", 3)
+		expect("the worker, after a deletion", own, 1, written[2])
+		expect("the log, after a deletion", logged, 1, written[2])
+	})
+}
