@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/testkit/testwait"
+	"github.com/millrace/millrace/log/client"
 )
 
 // The counts began at zero with each run, and included the rows of an epoch that had failed.
@@ -74,10 +75,12 @@ func TestLagIsOfTheRowsThatWait(t *testing.T) {
 			}
 		}
 		var written []time.Time
+		p := client.New(s.cluster, client.Options{}).NewProducer(client.ProducerOptions{})
+		defer p.Close()
 		for range 3 {
 			time.Sleep(time.Minute)
 			written = append(written, time.Now())
-			s.addText(`{"v":1}`)
+			s.must(errors.Join(p.Append("in", 0, time.Now().UnixMilli(), nil, []byte(`{"v":1}`)), p.Flush(t.Context())))
 		}
 		logged := func() Lag {
 			return s.awaitOverview(Observe("p"), "an overview", func(Overview) bool { return true }).Lag

@@ -40,7 +40,7 @@ func (f *FirstRecords) Times(ctx context.Context, c *client.Client, from Offsets
 	} else if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(found, func(_ client.TopicPartition, at time.Time) bool { return at.UnixMilli() < 0 })
+	maps.DeleteFunc(found, func(_ client.TopicPartition, at time.Time) bool { return at.UnixMilli() <= 0 })
 	maps.Copy(found, f.times)
 	f.times = found
 	return found, nil
