@@ -56,7 +56,8 @@ export function nodePanel(page, graph, node) {
       // It has no role, or a screen reader would announce every failed row.
       patch(
         problem,
-        stats.last_error && set(notice("bad", h("b", null, "Last error at this worker: "), stats.last_error), { role: null }),
+        stats.last_error &&
+          set(notice("bad", h("b", null, "Last error at this worker: "), stats.last_error), { role: null }),
       );
     },
   };

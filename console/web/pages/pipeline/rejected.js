@@ -99,8 +99,8 @@ export function rejectedTab(page, graph, kind) {
       const causes = (stats.causes ?? []).filter((cause) => !node || isAt({ node }, cause.node));
       const lines = kind === "late" ? rows.filter((row) => row.kind === kind).map(lineOf) : byCause(causes, rows);
       feed.show([...(kind === "late" ? [] : [COUNT]), ...columns(page)], lines, (line) => lineDetail(graph, line));
-      const since = stats.counted_from && [" since ", moment(stats.counted_from)];
-      patch(summary, total != null && [plural(total, noun), node && ` at ${node}`, since]);
+      const since = stats.counted_from ? [" since ", moment(stats.counted_from)] : [];
+      patch(summary, total != null && [plural(total, noun), node && ` at ${node}`, ...since]);
       patch(about, origins(lines));
       if (!answer && !problem.firstChild) feed.whenEmpty("Loading…", hint);
       else if (total === 0) feed.whenEmpty(`No ${noun}s`, hint);
@@ -164,7 +164,8 @@ function origins(lines) {
   const links = [...topics].flatMap((name, i) => [i > 0 && ", ", h("a", { href: href(["topics", `${name}`]) }, name)]);
   return [
     links.length > 0 && ["These are the latest rows in ", ...links, ". "],
-    sampled && `${links.length ? "The others" : "The rows"} are a sample of what this worker has seen since it started.`,
+    sampled &&
+      `${links.length ? "The others" : "The rows"} are a sample of what this worker has seen since it started.`,
   ].flat();
 }
 
@@ -224,7 +225,9 @@ function origin(graph, { source, position, topic }) {
   if (!number) return "Its original record is not known. ";
   const verb = graph?.nodes.find(({ id }) => id === source)?.verb;
   if (verb === "file") return `From line ${number} of ${split}. `;
-  return topic || verb === "topic" ? `From offset ${number} of ${split}. ` : `From source ${source}, position ${position}. `;
+  return topic || verb === "topic"
+    ? `From offset ${number} of ${split}. `
+    : `From source ${source}, position ${position}. `;
 }
 
 /** @param {string} base64 */
