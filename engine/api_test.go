@@ -20,7 +20,7 @@ func TestAliasedAPI(t *testing.T) {
 		ErrorFilter{}, ErrorReplay{}, ErrorCount{}, ErrorEffect{}, ErrorOutcomes{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
 		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{}, Migration{}, EmptyTopic{},
-		RewindPlan{}, RewindEffect{},
+		RewindPlan{}, RewindEffect{}, Totals{}, Count{}, Cause{},
 	} {
 		typ := reflect.TypeOf(v)
 		fmt.Fprintln(&got, typ.Name(), typ.Kind())

@@ -95,3 +95,20 @@ func TestLagIsOfTheRowsThatWait(t *testing.T) {
 		expect("the log, after a deletion", logged, 1, written[2])
 	})
 }
+
+// Rows that a split had read ahead during a commit were missing from the totals of its nodes.
+func TestTotalsIncludeRowsThatAreReadAhead(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(`pipeline: p
+options: {epoch_max: 10ms}
+sources: {s: {generate: {rows: 3000, rate: 10000, fields: [{name: v, kind: sequence}]}}}
+operators: {odd: {from: s, filter: 1 % (v % 2) == 0, on_error: drop}}
+sinks: {o: {from: odd, topic: out}}
+`, Options{})
+		s.must(w.wait())
+		totals := s.expectState(StatusFinished).Totals
+		if c := totals.Pipeline(); c.In != 3000 || c.Out != 1500 || c.Failed != 1500 || totals.Node(dsl.Operator, "odd") != (Count{In: 3000, Out: 1500, Failed: 1500}) {
+			t.Errorf("%+v", totals)
+		}
+	})
+}

@@ -143,6 +143,8 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await page.goto(`${shop.url}/#/pipelines/shop?view=errors`);
     const details = page.getByRole("button", { name: "Details" }).first();
     await until(async () => Number(await page.locator('[data-title="Rows"]').innerText()) > 1);
+    await page.reload(); // the count can be newer than the rows
+    await see(page, "The rows are a sample");
     assert.equal(await page.locator("tbody tr").count(), 1, "equal errors share a line");
     await details.press("Enter");
     await page.getByLabel(/rows with this error/).selectOption("1");

@@ -33,6 +33,8 @@ type chain struct {
 	late           lateRows
 	bound          chainBound
 	reportLoss     func(monitor.Lost) // adds dropped or late rows to the open epoch's report
+	tally          monitor.Tally
+	reportTally    func(*monitor.Tally)
 	spans          *spans.Task
 	stopwatch      *stopwatch.Task // measures whether the goroutine is busy, idle or blocked
 	watermarkGauge *monitor.Gauge  // the last watermark that has passed through the chain
@@ -56,6 +58,7 @@ type port struct {
 	outs    []consumer
 	readers []*dsl.Node // the node of each consumer in outs
 	stats   *monitor.Port
+	tally   *monitor.Tally   // its chain's
 	results *monitor.Sampler // samples the rows of a keyed operator's main port; otherwise nil
 	late    *lateRows        // set if the port belongs to the chain's head; otherwise nil
 }
@@ -64,7 +67,7 @@ func (p *port) Push(b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
-	p.stats.Observe(b)
+	p.tally.Sent(p.stats, p.stats.Observe(b))
 	if p.results != nil {
 		p.results.Offer(b)
 	}
@@ -260,9 +263,10 @@ func storesTable(n, source *dsl.Node) bool {
 	return n.ReadsChanges(source) || slices.Contains(slices.Concat(n.Inputs...), dsl.Edge{From: source})
 }
 
-// reportLosses adds the rows that the chain has dropped to the open epoch. A split reads ahead while the last epoch commits, so
-// rows that were reported immediately could count for the wrong epoch.
+// reportLosses adds the chain's tally, and the rows that it has dropped, to the open epoch. A split reads ahead while the last
+// epoch commits, so rows that were reported immediately could count for the wrong epoch.
 func (c *chain) reportLosses() {
+	c.reportTally(&c.tally)
 	c.late.report(c.reportLoss)
 	for _, l := range c.fails.dropped {
 		c.reportLoss(*l)

@@ -96,26 +96,26 @@ type testChain struct {
 }
 
 func newTestChain(op *relay) *testChain {
-	c := &testChain{chain: &chain{stopwatch: testClock(), watermarkGauge: monitor.NewGauge()}}
+	c := &testChain{chain: &chain{stopwatch: testClock(), watermarkGauge: monitor.NewGauge(), reportTally: func(*monitor.Tally) {}}}
 	for range 2 {
 		n := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
 		x := exchange.New(n, 1, []int32{0}, &exchange.Budget{Limit: exchange.Unbounded}, &monitor.Node{}, &atomic.Bool{})
 		c.exchanges, c.inboxes = append(c.exchanges, x.NewSender(c.stopwatch, nil)), append(c.inboxes, x.Inboxes[0])
 	}
 	n, stats := &dsl.Node{Name: "relay", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &monitor.Node{}
-	errorPort := &port{stats: &monitor.Port{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
+	errorPort := &port{stats: &monitor.Port{}, tally: &c.tally, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
 		for i := range b.Rows {
 			c.failed = append(c.failed, b.Cols[b.Schema.Index("offset")].ValueStr(i))
 		}
 		return nil
 	})}}
 	c.fails = &failureSink{
-		empty:  &emptyRows{plan: &plan.Plan{}},
-		routes: map[*dsl.Node]*port{n: errorPort}, stats: func(*dsl.Node) *monitor.Node { return stats },
+		empty: &emptyRows{plan: &plan.Plan{}},
+		tally: &c.tally, routes: map[*dsl.Node]*port{n: errorPort}, stats: func(*dsl.Node) *monitor.Node { return stats },
 		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: monitor.NewProgress(&dsl.Graph{}, nil).Rejections(),
 		originals: newOriginals(context.Background(), &findingReaders{}),
 	}
-	main := &port{stats: &monitor.Port{}, outs: []consumer{c.exchanges[0].Input(0), c.exchanges[1].Input(0)}}
+	main := &port{stats: &monitor.Port{}, tally: &c.tally, outs: []consumer{c.exchanges[0].Input(0), c.exchanges[1].Input(0)}}
 	c.op = &opNode{node: n, op: op, stats: stats, timer: c.stopwatch.Timer(&stats.Time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
 	c.nodes = []*opNode{c.op}
 	return c

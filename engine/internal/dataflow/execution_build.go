@@ -143,7 +143,8 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty, causes: b.env.Progress.Causes,
 	}}
 	c.lastBarrier.Store(columnar.MinTime)
-	c.late, c.reportLoss = lateRows{head: f.Head, idleLateness: &b.idleLateness, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
+	c.late, c.reportLoss = lateRows{head: f.Head, idleLateness: &b.idleLateness, total: &b.env.Progress.LateRows, tally: &c.tally, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
+	c.fails.tally, c.reportTally = &c.tally, b.env.Progress.CountInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Redrives
 	}
@@ -249,7 +250,7 @@ func (b *Builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 func (b *Builder) port(c *chain, key plan.Port) *port {
 	p := c.ports[key]
 	if p == nil {
-		p = &port{stats: b.env.Progress.Port(key)}
+		p = &port{stats: b.env.Progress.Port(key), tally: &c.tally}
 		if key.Name == plan.MainPort {
 			p.results = b.env.Progress.Results(key.Node)
 		}

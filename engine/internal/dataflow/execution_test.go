@@ -27,7 +27,7 @@ func TestAFailedTaskFreesItsSenders(t *testing.T) {
 		ex := newTestExecution(t.Context())
 		node := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
 		x := exchange.New(node, 1, []int32{0}, &exchange.Budget{Limit: 1}, &monitor.Node{}, &atomic.Bool{})
-		task := &task{node: node, chain: &chain{stopwatch: testClock()}, inbox: x.Inboxes[0], isolation: &isolation{}, op: &relay{}, min: newMinWatermark(1), steps: newSteps(nil, nil)}
+		task := &task{node: node, chain: &chain{stopwatch: testClock(), reportTally: func(*monitor.Tally) {}}, inbox: x.Inboxes[0], isolation: &isolation{}, op: &relay{}, min: newMinWatermark(1), steps: newSteps(nil, nil)}
 		ex.start(func(context.Context) error {
 			for s := x.NewSender(testClock(), nil); ; {
 				if err := s.Input(0).Push(batchAt(-1)); err != nil {

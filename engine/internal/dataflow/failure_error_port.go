@@ -31,6 +31,7 @@ type failureSink struct {
 	hide      func(string) string // dsl.Graph.Hide
 	causes    diagnosis.Observer  // can be nil
 	recent    *monitor.Rejections
+	tally     *monitor.Tally // its chain's
 	read      liveRead
 	originals *originals
 	empty     *emptyRows
@@ -235,7 +236,7 @@ func (s *failureSink) applyPolicy(node *dsl.Node, cause error, at string, redriv
 	}
 	text := s.hide(cause.Error())
 	stats.SetLastError(at, text)
-	stats.CountCause(text)
+	s.tally.Failed(node, text)
 	if policy.Action == dsl.Drop || s.routes[node] == nil {
 		if redriven == nil { // a redrive reports its own outcomes
 			s.drop(node, at, text)

@@ -29,8 +29,9 @@ const misdatedBy = time.Minute
 // it late. In a split's chain, lateRows also finds the row whose watermark has made the most rows late.
 type lateRows struct {
 	head  *dsl.Node
-	total *atomic.Int64 // the shard's count of late rows
-	file  string        // the path of the pipeline's file
+	total *atomic.Int64  // the shard's count of late rows
+	tally *monitor.Tally // its chain's
+	file  string         // the path of the pipeline's file
 
 	idleLateness *idleLateness
 	split        *splitTask // the split that runs the chain, if idleLateness watches it; otherwise nil
@@ -113,6 +114,7 @@ func (l *lateRows) endBatch(b *columnar.Batch) {
 	l.batch = l.batch[:0]
 	if l.late > late {
 		l.total.Add(l.late - late)
+		l.tally.LateRows += l.late - late
 	}
 }
 

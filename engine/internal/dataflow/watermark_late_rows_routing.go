@@ -51,6 +51,7 @@ func (b *Builder) newLateRouter(c *chain, n *dsl.Node, g *gate) *lateRouter {
 func (r *lateRouter) divert(input int, b *columnar.Batch, rows, final []int32) error {
 	fails := r.chain.fails
 	fails.recent.Late(r.node, b, rows, &fails.read)
+	fails.tally.Late(r.node, int64(len(rows)))
 	fails.entering.WasLate(r.node)
 	for _, p := range r.ports[input] {
 		if err := p.Push(b.Select(rows)); err != nil {

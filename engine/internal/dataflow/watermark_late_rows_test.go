@@ -7,6 +7,7 @@ import (
 
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -27,7 +28,7 @@ sinks:
 		t.Fatal(err)
 	}
 	for input, want := range []string{"from: pairs.left_late", "from: pairs.right_late"} {
-		l := lateRows{head: g.Nodes[input], total: new(atomic.Int64), idleLateness: &idleLateness{}}
+		l := lateRows{head: g.Nodes[input], total: new(atomic.Int64), tally: new(monitor.Tally), idleLateness: &idleLateness{}}
 		b := &columnar.Batch{Rows: 3, EventTime: []int64{1, 2, 3}}
 		l.add(g.Nodes[2], input, b, []int32{0}, nil, "late at pairs")
 		l.endBatch(b)

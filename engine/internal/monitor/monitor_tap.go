@@ -82,15 +82,17 @@ type Port struct {
 	Rows, bytes atomic.Int64
 }
 
-// Observe counts the rows of b, and samples them for the taps.
-func (p *Port) Observe(b *columnar.Batch) {
-	p.Rows.Add(dbcopy.CountRows(b))
+// Observe counts the rows of b, samples them for the taps, and returns their number.
+func (p *Port) Observe(b *columnar.Batch) int64 {
+	rows := dbcopy.CountRows(b)
+	p.Rows.Add(rows)
 	p.bytes.Add(int64(preview.Size(b)))
 	if p.tapPoint == nil {
-		return
+		return rows
 	}
 	if s := p.tapped.Load(); s != nil {
 		s.Offer(b)
 		s.writer.Commit()
 	}
+	return rows
 }

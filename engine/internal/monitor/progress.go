@@ -49,7 +49,7 @@ type Progress struct {
 	lost            shardLosses
 	watermarkStatus atomic.Pointer[WatermarkStatus]
 	totals          atomic.Pointer[Totals] // see Stats.Totals
-	totalsBefore    Totals                 // the counters as of ResetTotals; belongs to the coordinator
+	open            openTotals
 }
 
 // Node measures one node over all its instances.
@@ -62,7 +62,6 @@ type Node struct {
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	own              operators.Counters
 	lastError        atomic.Pointer[rowErrorText]
-	causes           openCauses
 	remote           remote
 	meter            atomic.Pointer[lag.Meter] // nil unless the node is a source that can report its lag
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"strings"
-	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -110,49 +109,6 @@ func TotalsFor(g *dsl.Graph, t Totals) Totals {
 		}
 	}
 	return kept
-}
-
-// counted returns the shard's counters as they stand, committed or not.
-func (p *Progress) counted() Totals {
-	t, whole := make(Totals, len(p.stats)+1), Count{Out: p.RowsOut(), Late: p.LateRows.Load()}
-	for _, port := range p.edges {
-		t[portKey(port.edge)] = Count{Out: port.Rows.Load()}
-	}
-	for n, st := range p.stats {
-		c := Count{In: st.In.Load(), Late: st.Late.Load(), Failed: st.Errors.Load()}
-		for _, port := range st.outputs {
-			c.Out += port.Rows.Load()
-		}
-		t[nodeKey(n.Kind, n.Name)] = c
-		whole.Failed += c.Failed
-	}
-	t[""] = whole
-	return t
-}
-
-// OpenTotals returns what the shard has counted since the last ResetTotals, for an epoch whose sources have read
-// rowsIn. No task may be running.
-func (p *Progress) OpenTotals(rowsIn int64) Totals {
-	now := time.Now().UnixMilli()
-	open := Totals{"": {In: rowsIn, FirstMs: now}}
-	for key, c := range p.counted() {
-		if was := p.totalsBefore[key]; c != was {
-			open.add(key, Count{In: c.In - was.In, Out: c.Out - was.Out, Late: c.Late - was.Late, Failed: c.Failed - was.Failed})
-		}
-	}
-	for n, st := range p.stats {
-		st.causes.addTo(open, n, now)
-	}
-	open.limitCauses()
-	return open
-}
-
-// ResetTotals ends what OpenTotals covers, because it is committed or undone. No task may be running.
-func (p *Progress) ResetTotals() {
-	p.totalsBefore = p.counted()
-	for _, st := range p.stats {
-		st.causes.reset()
-	}
 }
 
 // ShowTotals sets Stats.Totals.

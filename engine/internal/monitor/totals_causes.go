@@ -5,10 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/millrace/millrace/dsl"
 )
 
 const (
@@ -55,46 +52,6 @@ func (t Totals) limitCauses() {
 		t.add(c.Node+":"+otherCauses, t[c.Node+":"+c.Pattern])
 		delete(t, c.Node+":"+c.Pattern)
 	}
-}
-
-// openCauses counts one node's failed rows of the open epoch, by pattern.
-type openCauses struct {
-	mu      sync.Mutex
-	rows    map[string]*int64
-	pattern []byte // a buffer, so that a known cause costs no allocation
-}
-
-// CountCause counts a failed row, whose error has its secrets hidden.
-func (st *Node) CountCause(cause string) {
-	c := &st.causes
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pattern = appendPattern(c.pattern[:0], cause)
-	if c.rows[string(c.pattern)] == nil && len(c.rows) >= maxCauses {
-		c.pattern = append(c.pattern[:0], otherCauses...)
-	}
-	if c.rows[string(c.pattern)] == nil {
-		if c.rows == nil {
-			c.rows = map[string]*int64{}
-		}
-		c.rows[string(c.pattern)] = new(int64)
-	}
-	*c.rows[string(c.pattern)]++
-}
-
-func (c *openCauses) addTo(t Totals, n *dsl.Node, nowMs int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	name, _, _ := strings.Cut(n.Name, ".")
-	for pattern, rows := range c.rows {
-		t.add(nodeKey(n.Kind, cmp.Or(n.PartOf, name))+":"+strings.ToValidUTF8(pattern, ""), Count{Failed: *rows, LastMs: nowMs})
-	}
-}
-
-func (c *openCauses) reset() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rows = nil
 }
 
 // CausePattern returns the first 200 bytes of an error, with _ in place of each number, time and quoted value.

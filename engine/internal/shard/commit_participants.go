@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -102,7 +103,11 @@ type counters struct {
 }
 
 func (c *counters) Record(_ context.Context, e *commit.Epoch) error {
-	open := c.progress.OpenTotals(e.Rows())
+	read := map[*dsl.Node]int64{}
+	for _, r := range e.Acks.Splits {
+		read[r.Node] += r.Rows
+	}
+	open := c.progress.OpenTotals(read)
 	c.rowsOut, e.Outcome.Totals = open.Pipeline().Out, monitor.SumTotals(c.last.Totals, open)
 	return nil
 }

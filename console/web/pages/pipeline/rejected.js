@@ -1,7 +1,7 @@
 // The tabs "Errors" and "Late rows". The counts are the pipeline's committed totals. The rows come from the topics that
 // keep them, or else from a worker's sample.
 
-import { get, url } from "../../lib/api.js";
+import { ApiError, get, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
 import { integer, NONE, plural, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
@@ -88,7 +88,7 @@ export function rejectedTab(page, graph, kind) {
         patch(problem, answer?.missing && notice("warn", answer.missing.flatMap(sentence)));
       } catch (error) {
         if (signal.aborted) return;
-        patch(problem, failure(error));
+        if (!(error instanceof ApiError) || error.status > 0) patch(problem, failure(error)); // else the shell says it
       }
       readAt = Date.now();
       draw();
@@ -96,13 +96,14 @@ export function rejectedTab(page, graph, kind) {
     function draw() {
       const total = (node ? stats.nodes?.find(({ id }) => id === node) : stats)?.[view];
       const rows = (answer?.rows ?? []).filter((row) => !node || isAt(row, node)).reverse();
-      const causes = (stats.causes ?? []).filter((cause) => !node || isAt({ node }, cause.node));
+      const loading = !answer && !problem.firstChild;
+      const causes = ((!loading && stats.causes) || []).filter((cause) => !node || isAt({ node }, cause.node));
       const lines = kind === "late" ? rows.filter((row) => row.kind === kind).map(lineOf) : byCause(causes, rows);
       feed.show([...(kind === "late" ? [] : [COUNT]), ...columns(page)], lines, (line) => lineDetail(graph, line));
       const since = stats.counted_from ? [" since ", moment(stats.counted_from)] : [];
       patch(summary, total != null && [plural(total, noun), node && ` at ${node}`, ...since]);
       patch(about, origins(lines));
-      if (!answer && !problem.firstChild) feed.whenEmpty("Loading…", hint);
+      if (loading) feed.whenEmpty("Loading…", hint);
       else if (total === 0) feed.whenEmpty(`No ${noun}s`, hint);
       else feed.whenEmpty("No rows to show", NO_ROWS);
     }
