@@ -52,6 +52,7 @@ func TestTotalsSurviveChangesOfTheLayout(t *testing.T) {
 			if workers = append(workers, s.join(name, Options{})); len(workers) > 1 {
 				s.awaitShards(workers[0], len(workers))
 			}
+			s.await(workers[0], StatusRunning)
 			s.fill()
 			expect()
 		}
@@ -101,13 +102,13 @@ func TestTotalsIncludeRowsThatAreReadAhead(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		w := s.start(`pipeline: p
 options: {epoch_max: 10ms}
-sources: {s: {generate: {rows: 3000, rate: 10000, fields: [{name: v, kind: sequence}]}}}
+sources: {s: {generate: {rows: 60000, fields: [{name: v, kind: sequence}]}}}
 operators: {odd: {from: s, filter: 1 % (v % 2) == 0, on_error: drop}}
 sinks: {o: {from: odd, topic: out}}
 `, Options{})
 		s.must(w.wait())
 		totals := s.expectState(StatusFinished).Totals
-		if c := totals.Pipeline(); c.In != 3000 || c.Out != 1500 || c.Failed != 1500 || totals.Node(dsl.Operator, "odd") != (Count{In: 3000, Out: 1500, Failed: 1500}) {
+		if c := totals.Pipeline(); c.In != 60000 || c.Out != 30000 || c.Failed != 30000 || totals.Node(dsl.Operator, "odd") != (Count{In: 60000, Out: 30000, Failed: 30000}) {
 			t.Errorf("%+v", totals)
 		}
 	})
