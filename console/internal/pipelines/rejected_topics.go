@@ -25,8 +25,8 @@ import (
 const (
 	// tailOffsets is how many offsets are read at the end of a topic, divided among its partitions that have records.
 	tailOffsets = 2000
-	// letterBytes bounds a record that is decoded, and partBytes each part of it that is shown.
-	letterBytes, partBytes = 1 << 20, 4 << 10
+	// partBytes bounds each part of a record that is shown.
+	partBytes = 4 << 10
 	// latePrefix begins the cause of a late row among the error rows.
 	latePrefix = "the row is late"
 )
@@ -104,11 +104,7 @@ func readTail(ctx context.Context, r *api.Request, topic, lateAt string) (rows [
 		if record.Value == nil {
 			return nil
 		}
-		value := record.Value
-		if d := search.Show(ctx, decoder, tp.Partition, &record.Record, letterBytes).Value.Decoded; d != nil && d.JSON != "" {
-			value = []byte(d.JSON)
-		}
-		node, found := parseKept(value, lateAt)
+		node, found := parseKept(decoder.Value(ctx, &record.Record), lateAt)
 		found.Seq, found.At = uint64(record.Offset), time.UnixMilli(record.Timestamp)
 		source, partition := topicname.CutPartition(found.Split)
 		if _, asked := isTopic[source]; !asked && source != "" && len(isTopic) < maxAlike { // a file's path can look the same

@@ -40,6 +40,11 @@ func NewDecoder(registry codec.Registry, topic string) *Decoder {
 	return &Decoder{framed.NewDecoder(registry, registryTimeout), topic}
 }
 
+// Value returns a record's value: as JSON if it has a schema, and otherwise as it is.
+func (d *Decoder) Value(ctx context.Context, r *record.Record) []byte {
+	return d.decode(ctx, *r).value.text
+}
+
 // entry is a record with its key and value as the user sees them.
 type entry struct {
 	record.Record
