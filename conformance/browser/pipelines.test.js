@@ -144,7 +144,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     const details = page.getByRole("button", { name: "Details" }).first();
     await until(async () => Number(await page.locator('[data-title="Rows"]').innerText()) > 1);
     await page.reload(); // the count can be newer than the rows
-    await see(page, "The rows are a sample");
+    await see(page, "These are the latest rows in");
     assert.equal(await page.locator("tbody tr").count(), 1, "equal errors share a line");
     await details.press("Enter");
     await page.getByLabel(/rows with this error/).selectOption("1");
@@ -177,6 +177,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     const source = "raw: {topic: raw, format: json, schema: {n: int64}, on_error: drop}";
     const { url } = await run(`{pipeline: raw, sources: {${source}}, sinks: {out: {from: raw, stdout: {}}}}`, brokers);
     await page.goto(`${url}/#/pipelines/raw?view=errors`);
+    await see(page, "The rows are a sample");
     await page.getByText("(not text)").click();
     await see(page, "80 fe 01");
     await see(page, "From offset 0 of raw/0");
