@@ -98,3 +98,10 @@ func TestQueryJoinsGuessedObjectsWithDeclaredOnes(t *testing.T) {
 	query(t, path, "--out "+path+".parquet").want(t, 0)
 	query(t, "SELECT a.id FROM '"+path+"' a JOIN '"+path+".parquet' b ON a.o = b.o ORDER BY 1", "").wantAnswer(t, "id;1;2", "counts as a key")
 }
+
+// A query was refused if it had the name of an inner object, and that object was not the last in its own.
+func TestQueryThatNamesAnInnerObject(t *testing.T) {
+	t.Parallel()
+	rows := file(t, "rows.jsonl", `{"id":"inner","outer":{"inner":{"a":1},"later":{"b":2}}}`+"\n")
+	query(t, rows, "--where id == 'inner' --compute n: count()").wantAnswer(t, "n;1")
+}

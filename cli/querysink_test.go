@@ -108,6 +108,7 @@ sinks:
 
 	published := func() string { // for that topic
 		o := query(t, "p.pipeline-status", "--brokers "+p.addr+` --where record_key startsWith "outdated/parity/" --compute n: count() --skip-errors`)
+		o.want(t, 0)
 		return strings.TrimSpace(strings.TrimPrefix(o.stdout, "n\n"))
 	}
 	if n := published(); n != "2" {

@@ -19,16 +19,25 @@ func (p *Plan) withPresence(s *infer.Source) []*infer.Column {
 	if p.allKeys || !s.Guessed() || s.Format != "json" || !slices.ContainsFunc(s.Columns, inspected) {
 		return s.Columns
 	}
-	has := map[string]bool{}
+	memberOf := func(c *infer.Column, depth int) *infer.Column {
+		return &infer.Column{Path: append(c.Path[:depth:depth], presence.Member), Type: presence.Type}
+	}
+	needed := map[string]bool{}
 	for _, c := range s.Columns {
-		has[c.Name()] = true
+		if inspected(c) || p.mentions(c.Path[0]) { // objects that meet, as in a UNION, must keep one type
+			for depth := 1; depth < len(c.Path); depth++ {
+				needed[memberOf(c, depth).Name()] = true
+			}
+		}
+	}
+	for _, c := range s.Columns {
+		delete(needed, c.Name())
 	}
 	var columns []*infer.Column
 	for _, c := range slices.Backward(s.Columns) { // hints name an object's first member, so this one comes last
 		for depth := 1; depth < len(c.Path); depth++ {
-			added := &infer.Column{Path: append(c.Path[:depth:depth], presence.Member), Type: presence.Type}
-			if !has[added.Name()] && (inspected(c) || p.mentions(c.Path[0])) { // objects that meet, as in a UNION, must keep one type
-				has[added.Name()] = true
+			if added := memberOf(c, depth); needed[added.Name()] {
+				delete(needed, added.Name())
 				columns = append(columns, added)
 			}
 		}
