@@ -151,9 +151,9 @@ test("pipelines, with no error in the browser's log", async (t) => {
     assert.match(await page.locator(".detail").innerText(), /int.*"quantity": "<img src=y>"/s);
     await inspect(page, "errors");
     await follow(page, "Late rows");
-    await see(page, "watermark ");
+    await see(page, "the row is late"); // the topic of a late port keeps only the row
     await details.press("Enter");
-    assert.match(await page.locator(".detail").innerText(), /watermark.*"city": /s);
+    assert.match(await page.locator(".detail").innerText(), /Open it in late.*"city": /s);
     await inspectVariant(page, "late");
   });
 

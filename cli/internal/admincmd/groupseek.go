@@ -42,7 +42,7 @@ WHERE is one of
   @1769860800               the same, in Unix seconds or milliseconds
   -2h30m                    the same, relative to now
 
-Without --topic it applies to all partitions of every topic in which the group has a committed offset.
+Without --topic it applies to all partitions of every topic in which the group has an offset.
 --dry-run also shows how many committed records a consumer would read.
 
 A share group gets every record from the new offsets on, also those that it has finished. A group

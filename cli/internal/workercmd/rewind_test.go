@@ -13,13 +13,14 @@ func TestParseRewindTime(t *testing.T) {
 		"earliest":             {},
 		"-24h":                 now.AddDate(0, 0, -1),
 		"2026-01-31T12:00:00Z": time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC),
+		"2026-01-31 12:00":     time.Date(2026, 1, 31, 11, 0, 0, 0, time.UTC),
 		"2026-01-31":           time.Date(2026, 1, 30, 23, 0, 0, 0, time.UTC),
 	} {
 		if got, err := parseRewindTime(text, now, zone); err != nil || !got.Equal(want) {
 			t.Errorf("%s is %v (%v), want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"24h", "end", "12345", "2026-01-31 12:00"} {
+	for _, text := range []string{"24h", "end", "12345", "31.01.2026"} {
 		if _, err := parseRewindTime(text, now, zone); !term.IsUsage(err) {
 			t.Errorf("%s gives %v", text, err)
 		}

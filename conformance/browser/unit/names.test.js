@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { namesAt, sourcesIn } from "../../../console/web/pages/explore/names.js";
+import { namesAt, sourcesAt, sourcesIn } from "../../../console/web/pages/explore/names.js";
 
 const vocabulary = { sources: ["orders", "order", "web-clicks", "shop:hours"], reserved: ["order", "end", "or"] };
 const columns = ["city", "Unit price", "end", "user.id"].map((name) => ({ name, type: "string" }));
@@ -33,4 +33,14 @@ test("nothing is offered in text, in comments, or for what is complete", () => {
 
 test("a statement's sources are found in each spelling", () => {
   assert.deepEqual(sourcesIn(`FROM Orders, shop."hours"`, vocabulary.sources), ["orders", "shop:hours"]);
+});
+
+test("an alias has only the columns of its source", () => {
+  for (const [typed, expected] of [
+    ["SELECT h.| FROM orders o JOIN 'shop:hours' AS h", "shop:hours"],
+    ["FROM orders o JOIN 'shop:hours' h ON o.ci|", "orders"],
+    ["FROM orders JOIN 'shop:hours' h ON orders.|", "orders"],
+    ["SELECT user.| FROM orders o JOIN 'shop:hours' h", "orders,shop:hours"],
+  ])
+    assert.equal(sourcesAt(typed.replace("|", ""), typed.indexOf("|"), vocabulary.sources).join(), expected, typed);
 });

@@ -3,6 +3,7 @@ package pipelines
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"maps"
@@ -36,13 +37,13 @@ var latePort = regexp.MustCompile(`^(.+)\.(\w+_)?late$`)
 
 // letter is an error row; see dsl.ErrorSchema.
 type letter struct {
-	Node   string          `json:"node"`
-	Cause  string          `json:"cause"`
-	Source string          `json:"source"`
-	Split  string          `json:"split"`
-	Offset int64           `json:"offset"`
-	Raw    []byte          `json:"raw"`
-	Row    json.RawMessage `json:"row"`
+	Node   string         `json:"node"`
+	Cause  string         `json:"cause"`
+	Source string         `json:"source"`
+	Split  string         `json:"split"`
+	Offset int64          `json:"offset"`
+	Raw    []byte         `json:"raw"`
+	Row    jsontext.Value `json:"row"`
 }
 
 // readKept returns the last rows of the topics that keep a pipeline's failed and late rows.
@@ -129,7 +130,7 @@ func parseKept(value []byte, lateAt string) (node string, row engine.RejectedRow
 		l.Cause = ""
 		_ = json.Unmarshal(value, &l) // a column in another form stays empty
 	} else if json.Valid(value) {
-		l.Row = value
+		l.Row = slices.Clone(value)
 	}
 	if l.Cause == "" || lateAt != "" && l.Row == nil {
 		l.Raw = value
@@ -148,6 +149,7 @@ func parseKept(value []byte, lateAt string) (node string, row engine.RejectedRow
 	}
 	row.Cause, row.Record = string(cut([]byte(l.Cause))), cut(l.Raw)
 	if l.Row != nil && string(l.Row) != "null" {
+		_ = l.Row.Format() // which undoes escapes such as that of <, and leaves invalid JSON as it is
 		row.Row = cut(l.Row)
 	}
 	return l.Node, row

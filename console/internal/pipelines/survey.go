@@ -121,7 +121,11 @@ func (p *remote) positionAt(now time.Time) (position, bool) {
 }
 
 func (t *trend) add(now position, lag *int64) {
-	if n := len(t.recent); n > 0 {
+	// A rate over a time in which nobody asked would show a pipeline as busy long after its last row.
+	t.recent = slices.DeleteFunc(slices.Clone(t.recent), func(p position) bool { return now.at.Sub(p.at) > (rateReadings+1)*statsInterval })
+	if n := len(t.recent); n == 0 {
+		t.history = nil
+	} else {
 		if now.at.Sub(t.recent[n-1].at) < statsInterval*9/10 { // another tab has just asked
 			return
 		}

@@ -24,6 +24,9 @@ func TestTrendOfARemotePipeline(t *testing.T) {
 	if p := look("bob", 10*time.Minute); p.RateIn != nil {
 		t.Error("one caller sees another's history")
 	}
+	if p := look("alice", 10*time.Minute+30*time.Second); p.RateIn != nil {
+		t.Error("the rate covers the time in which nobody asked")
+	}
 	if p := look("alice", time.Hour); p.RateIn != nil {
 		t.Error("a stale rate is shown")
 	}

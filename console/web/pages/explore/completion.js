@@ -1,6 +1,6 @@
 import { fill, h, set, setText } from "../../lib/dom.js";
 import { integer, plural } from "../../lib/format.js";
-import { namesAt, sourcesIn } from "./names.js";
+import { namesAt, sourcesAt } from "./names.js";
 
 /** @import { Field } from "../pipeline/model.js" */
 
@@ -46,7 +46,8 @@ export class Completion {
 
   #open(asked = false) {
     const { value, selectionStart } = this.#box;
-    const columns = sourcesIn(value, this.vocabulary.sources).flatMap((source) => this.#columnsOf(source, asked));
+    const sources = sourcesAt(value, selectionStart, this.vocabulary.sources);
+    const columns = sources.flatMap((source) => this.#columnsOf(source, asked));
     this.#offer = namesAt(value, selectionStart, this.vocabulary, columns, asked);
     this.#chosen = -1;
     this.#draw();

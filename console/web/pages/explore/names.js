@@ -6,6 +6,7 @@
 /** Comments and whole texts in quotes. An open quote stays, since a name may be typed in it. */
 const CLOSED = /--[^\n]*|\/\*.*?(\*\/|$)|'[^']*'|"[^"]*"/gs;
 const SOURCE = /(?<=\b(?:from|join)\s+|\b(?:tumble|hop)\(\s*)['"]?[\w.:-]*$/i;
+const ALIASED = /\b(?:from|join)\s+([\w.:'"-]+)(?=\s+(?:as\s+)?(?!(?:on|join|where|using)\b)(\w+)|)/gi;
 const WORD = /"[^"]*$|[\p{L}\d_]*$/u;
 
 /** Returns the sources that a statement names. @param {string} sql @param {string[]} sources */
@@ -17,6 +18,18 @@ export function sourcesIn(sql, sources) {
       .match(/[\w.:-]+/g),
   );
   return sources.filter((name) => [name, name.replace(":", ".")].some((form) => words.has(form.toLowerCase())));
+}
+
+/**
+ * Returns the sources whose columns fit at the caret: behind an alias and its dot only that one's, and otherwise all.
+ * @param {string} sql @param {number} caret @param {string[]} sources
+ */
+export function sourcesAt(sql, caret, sources) {
+  const qualifier = sql.slice(0, caret).match(/(\w+)\.(?:"[^"]*|[\p{L}\d_]*)$/u)?.[1];
+  for (const [, source, alias] of sql.matchAll(ALIASED)) {
+    if ((alias ?? source).toLowerCase() === qualifier?.toLowerCase()) return sourcesIn(source, sources);
+  }
+  return sourcesIn(sql, sources);
 }
 
 /**

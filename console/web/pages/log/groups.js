@@ -67,7 +67,7 @@ export function groupPage(page) {
     { hidden: true },
   );
   const figures = new Figures([
-    ["Lag", totalLag],
+    ["Lag in offsets", totalLag],
     ["Members", (g) => integer(g.members.length)],
     ["Partitions", (g) => integer(g.partitions.length)],
     ["Protocol", protocol],

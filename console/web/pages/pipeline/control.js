@@ -5,7 +5,7 @@ import { h, setText } from "../../lib/dom.js";
 import { openDialog } from "../../ui/dialog.js";
 import { button, field, notice } from "../../ui/parts.js";
 import { isOver } from "./model.js";
-import { lossText, moment, sentence } from "./status.js";
+import { lossText, moment, sentence, withCode } from "./status.js";
 
 /** @import { Pipeline } from "./model.js" */
 /** @typedef {NonNullable<Pipeline["pause"]>} Pause */
@@ -101,7 +101,7 @@ export function reportNotices(pipeline) {
       h("b", null, what),
       last.at && [" at ", moment(last.at)],
       last.worker && `, worker ${last.worker}`,
-      h("p", { class: tone === "idle" ? "mono past" : "mono" }, last.text),
+      h("p", { class: tone === "idle" ? "mono past" : "mono" }, withCode(last.text)),
     ),
   ];
 }

@@ -38,7 +38,7 @@ export function workersPart(page) {
       { title: "Last commit", value: (s) => s.last_commit, text: (s) => ago(s.last_commit), numeric: true },
       { title: "State partitions", cell: (s) => share("state_partitions", s), numeric: true },
       { title: "Input partitions", cell: (s) => share("input_partitions", s), numeric: true },
-      { title: "Rows in", value: (s) => s.rows_in, text: (s) => integer(s.rows_in), numeric: true },
+      { title: "Rows since rebalance", value: (s) => s.rows_in, text: (s) => integer(s.rows_in), numeric: true },
       { title: "Lag, rows", value: (s) => s.lag_rows, numeric: true },
       { title: "Lag, time", value: (s) => s.lag_seconds, text: (s) => duration(s.lag_seconds), numeric: true },
       { title: "Watermark (UTC)", value: (s) => s.watermark, text: (s) => time(s.watermark), numeric: true },
