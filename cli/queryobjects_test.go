@@ -102,6 +102,6 @@ func TestQueryJoinsGuessedObjectsWithDeclaredOnes(t *testing.T) {
 // A query was refused if it had the name of an inner object, and that object was not the last in its own.
 func TestQueryThatNamesAnInnerObject(t *testing.T) {
 	t.Parallel()
-	rows := file(t, "rows.jsonl", `{"id":"inner","outer":{"inner":{"a":1},"later":{"b":2}}}`+"\n")
+	rows := file(t, "rows.jsonl", `{"id":"inner","top":{"outer":{"inner":{"a":1},"later":{"b":2}}}}`+"\n")
 	query(t, rows, "--where id == 'inner' --compute n: count()").wantAnswer(t, "n;1")
 }
