@@ -63,7 +63,7 @@ describe("a console that can be believed", { concurrency: true }, () => {
     const waiting = /esults of counts have waited \w+ for source stoer/;
     await see(page, "The results of pipeline shop wait, while input keeps coming");
     await see(page, "Pipeline shop reads a topic that has never had a record");
-    await page.locator(".cause code", { hasText: "millrace topic list" }).waitFor();
+    await page.locator(".cause", { hasText: "stoer" }).locator("code", { hasText: "millrace topic list" }).waitFor();
     assert.doesNotMatch(await page.locator("main").innerText(), /`|patient/);
     await inspectVariant(page, "health-waiting");
 
