@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/internal/program/onstart"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // Func adds a function to all expressions. fn has any number of parameters, and returns a value, or a value and an

@@ -10,10 +10,10 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/internal/run/embedded"
-	"github.com/millrace/millrace/log/client"
 )
 
 // ErrStopped is wrapped by the errors of a Pipeline whose Run has returned, or that is closed.

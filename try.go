@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/run/embedded"
-	"github.com/millrace/millrace/pipetest"
+	"github.com/millrace/millrace/internal/run/pipetest"
 )
 
 // Try gives rows to a pipeline of one source and one sink, lets event time run to its end, and returns what the sink has got:

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/processes"
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 )
 
 func init() {

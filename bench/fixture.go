@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
 )
 
 // partitions is the partition count of input and output topics.

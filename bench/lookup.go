@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/events"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // lookupYAML enriches each bid with its auction. It emits about as many rows as tumbling windows.

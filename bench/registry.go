@@ -3,9 +3,9 @@ package main
 import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/registryclient"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/registry"
+	"github.com/millrace/millrace/internal/registry"
+	"github.com/millrace/millrace/internal/schemas/registryclient"
 
 	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/parquet"

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/record"
 )
 
 // childTierEnv holds the endpoint of a child's store.

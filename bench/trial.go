@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // trialTick is how often a trial produces steady input and looks for commits.

@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 
-	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/console"
 )
 
 // watching compares a pipeline that a console page watches with one that nobody does. The page

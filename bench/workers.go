@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/bench/internal/events"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 var workerScenarios = []scenario{

@@ -28,7 +28,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/workercmd"
 	_ "github.com/millrace/millrace/connectors/builtin"
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // TestConsumeFormat prints every token and escape. Where kcat is installed, it must print the same.

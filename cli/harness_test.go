@@ -16,7 +16,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )

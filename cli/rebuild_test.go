@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 )
 
 // regrown is a pipeline whose function changes while it is stopped in the middle of its input.

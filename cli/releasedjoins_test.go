@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/icebergtest"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // TestJoinsOfAReleaseResume: the release was killed with regular joins and shared sets in its state, and an

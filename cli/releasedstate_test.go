@@ -19,10 +19,10 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/testkit/upgradesteps"
-	"github.com/millrace/millrace/log/client"
 )
 
 // testdata/state/README.md describes the archives that these tests continue.

@@ -3,7 +3,7 @@ package connectors
 import (
 	"testing"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 func TestService(t *testing.T) {

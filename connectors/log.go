@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/hints"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // Reword returns a message about the node in the terms of the file. For a part of a query it quotes

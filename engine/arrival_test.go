@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // stampingRun runs pipelines on the topic "in", whose rows get a column for their time of arrival.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 )
 
 // TestVerbsOnTableChanges: one filter or rename between a source table and a join lost the table's

@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
 )
 
 // withClockAt opens the log on a disk, while the clock shows some time after virtualStart.

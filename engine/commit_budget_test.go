@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // These tests run in virtual time, in which a commit takes none.

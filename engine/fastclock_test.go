@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 const clicksSource = `{topic: %s, schema: {k: int64, v: int64, at: timestamp(ms)}, event_time: {field: at, out_of_order: 1s, idle: 1s, %s}}`

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // TestInternalTopics: the pipeline's own topics have the settings that docs/guide/kafka.md gives to

@@ -9,7 +9,7 @@ import (
 
 	_ "github.com/millrace/millrace/connectors/codec/avro"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // The keys and partitions are the results of the serializers and the default partitioner of Kafka's Java client 3.9.

@@ -15,8 +15,8 @@ import (
 	_ "github.com/millrace/millrace/connectors/file"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // watched is a pipeline whose source reads the topic "in".

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // A producer hung in a transaction, and committed records waited behind it. The lag was 0, and nothing named the cause.

@@ -28,10 +28,10 @@ import (
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // shopsWriter writes the topic shops. Its arguments are its operator, and the rest of its sink.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 )
 
 const readersLose = "the pipelines that read its results would lose"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 )
 
 const (

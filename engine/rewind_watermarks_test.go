@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // rewindPastMisdatedRow runs a file on topic clicks, and lets all quiet splits follow a misdated row. It then limits max_ahead,

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 )
 
 // twinRun gives pipelines p and q the same input in topics of their own. Only p is edited, and loses input.

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // ListPipelines returns the sorted names of the pipelines that have run on a cluster, or have failed to start. It finds

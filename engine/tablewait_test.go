@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // enrichFile gives each click of the topic in the value that its key had in the table users.

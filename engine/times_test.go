@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // TestLocalHoursTakeOver: earlier releases ran a window that names a zone on UTC's grid, with the state

@@ -16,8 +16,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 )
 

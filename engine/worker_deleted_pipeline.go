@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // stopIfDeleted ends the run of a worker whose pipeline was deleted while the worker was frozen or cut off. The worker

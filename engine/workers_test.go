@@ -20,9 +20,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/acl"
-	"github.com/millrace/millrace/log/record"
 )
 
 func authorized(o *Options) { o.Authorize, o.SuperUsers = true, []string{"User:root"} }

@@ -19,10 +19,10 @@ import (
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	logclient "github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	logclient "github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 

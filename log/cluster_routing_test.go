@@ -14,14 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	logclient "github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	logclient "github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/txn"
-	"github.com/millrace/millrace/log/record"
 )
 
 // keyLedBy returns a group or transactional id that a node coordinates.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Change records that repeat their schema compress more than a hundredfold. A compacted

@@ -11,9 +11,9 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/record"
 )
 
 func TestLogDirsHaveTheSizesOfPartitions(t *testing.T) {

@@ -7,7 +7,7 @@
 //	session := node.Session(log.SessionOptions{ClientID: "me"}) // and of this process
 //
 // A Node is one broker. Its metadata is always a raft group; a single node is a cluster of
-// one. The engine does not import this package: it reaches any log through log/client.
+// one. The engine does not import this package: it reaches any log through internal/kafka/client.
 //
 // # Map of the source
 //

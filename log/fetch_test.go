@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // librdkafka cannot read null records, and every Fetch at the end of a partition

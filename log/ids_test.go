@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // A topic that is created again under its name is another topic: what still asks for

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // batchOf is one record batch as a producer sends it.

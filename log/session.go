@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/buffers"
 	"github.com/millrace/millrace/log/internal/broker"
-	"github.com/millrace/millrace/log/internal/buffers"
 	"github.com/millrace/millrace/log/internal/server"
 )
 
@@ -26,7 +26,7 @@ type SessionOptions struct {
 }
 
 // Session is an in-process client connection, without a socket, encoding or copying. It
-// implements log/client's Cluster and runs the same handlers as a network connection. In a
+// implements internal/kafka/client's Cluster and runs the same handlers as a network connection. In a
 // cluster it reaches the other nodes, under the same principal, through their node listeners.
 //
 // A Session may be used concurrently and promises no order between concurrent

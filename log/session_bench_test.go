@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/record"
 )
 
 // batch200 is a record batch of a thousand values of 200 bytes.

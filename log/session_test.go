@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/log/record"
 )
 
-// cluster is what log/client asks of a Session; the two do not import each other.
+// cluster is what internal/kafka/client asks of a Session; the two do not import each other.
 type cluster interface {
 	Request(context.Context, kmsg.Request) (kmsg.Response, error)
 	Broker(id int32) kmsg.Requestor

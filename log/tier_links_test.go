@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/storage/progress"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/record"
 )
 
 // largeObjects is tiering with objects of many blocks.

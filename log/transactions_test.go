@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 func initProducer(w *wire, version int16, transactionalID string, pid int64, epoch int16) *kmsg.InitProducerIDResponse {

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // versions asks for the ranges, as kafkajs does.

@@ -75,7 +75,7 @@ func workspace(t *testing.T) string {
 	root := t.TempDir()
 	dir := filepath.Join(root, "conformance", "browser")
 	check(t, os.CopyFS(dir, os.DirFS(".")))
-	check(t, os.CopyFS(filepath.Join(root, "console", "web"), os.DirFS("../../console/web")))
+	check(t, os.CopyFS(filepath.Join(root, "internal", "console", "web"), os.DirFS("../../internal/console/web")))
 	example, err := os.ReadFile("../../pipeline.example.yaml")
 	check(t, err)
 	check(t, os.WriteFile(filepath.Join(root, "pipeline.example.yaml"), example, 0o644))

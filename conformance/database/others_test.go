@@ -22,11 +22,11 @@ import (
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/testkit/icebergtest"
 	"github.com/millrace/millrace/internal/testkit/sinktest"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 )
 
 // otherTarget is a target that commits table by table.

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // receiver takes a webhook's requests, and drops those whose key it has seen.

@@ -19,8 +19,8 @@ import (
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/run/pipetest"
 	_ "github.com/millrace/millrace/operators/builtin"
-	"github.com/millrace/millrace/pipetest"
 )
 
 // pipeline returns a file whose operator has the given keys, and whose test has the given steps.

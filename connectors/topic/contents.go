@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // This file tells the readers of a topic whether its records are a stream or a table's changes.

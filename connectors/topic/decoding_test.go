@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	_ "github.com/millrace/millrace/connectors/codec/avro"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Range is a service that narrows what a source reads; see connectors.Env.WithService. Its maps are by

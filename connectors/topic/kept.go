@@ -3,7 +3,7 @@ package topic
 import (
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // keptRecords copies the records of a read for the sinks that forward them. A fetch is released before its rows are delivered.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // A partition that is written faster than it is read never catches up, but it does load.

@@ -6,8 +6,8 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/misdated"
-	"github.com/millrace/millrace/log/client"
 )
 
 // lookaheadBytes is the size of a lookahead's fetches. It needs few rows, and should not prefetch many more.

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/restoredtopic"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 )
 
 // skipping holds the outdated records that a source leaves out, by topic.

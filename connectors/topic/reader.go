@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/net/tracecontext"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

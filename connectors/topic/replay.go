@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Replay implements connectors.Replayer.

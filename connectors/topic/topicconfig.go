@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // topicConfig caches a topic's configuration for all tasks of a sink. A nil topicConfig is that of a topic which keeps all records.

@@ -3,7 +3,7 @@ package spec
 import (
 	"strings"
 
-	"github.com/millrace/millrace/operators/internal/typo"
+	"github.com/millrace/millrace/internal/text/typo"
 )
 
 // DidYouMean returns a hint for an unknown name: the nearest known name, or all of them if

@@ -25,12 +25,10 @@ func Build(ctx context.Context, revision, program string) (string, error) {
 	}
 	dir := filepath.Join(cache, "millrace-bench", fmt.Sprintf("%.12s-%.4x", commit, sha256.Sum256([]byte(checkout))))
 	fmt.Fprintf(os.Stderr, "building %s in %s\n", revision, dir)
-	// An older revision lacks some of what today's benchmark measures, and has no groups in its directory internal.
-	const script = `mkdir -p "$1" && git archive "$2" | tar -x -C "$1" && rm -rf "$1/bench" && cp -R bench "$1" &&
-		cd "$1" && { grep -qrs CacheState operators/typed || sed -i.orig 's/CacheState: true, //' bench/goservice.go; } &&
-		{ [ -d connectors/directory ] || rm bench/registry.go; } && { [ -f millrace.go ] || rm bench/go*.go bench/peers/go*.go; } &&
-		{ [ -d connectors/iceberg ] || rm bench/iceberg.go; } && { [ -f console/queries.go ] || rm bench/charts.go; } &&
-		{ [ -d internal/testkit ] || find bench -name '*.go' -exec sed -i.orig -E 's#(millrace/internal)/(storage|testkit)/#\1/#' {} +; } &&
+	// In v0.3.0, the oldest revision that builds, five packages of the benchmark's imports are not yet in internal.
+	const script = `mkdir -p "$1" && git archive "$2" | tar -x -C "$1" && rm -rf "$1/bench" && cp -R bench "$1" && cd "$1" &&
+		{ [ -d internal/console ] || find bench -name '*.go' -exec sed -i.orig -E 's#millrace/internal/(console|registry)"#millrace/\1"#
+			s#millrace/internal/kafka/(client|record)"#millrace/log/\1"#; s#millrace/internal/schemas/registryclient"#millrace/connectors/registryclient"#' {} +; } &&
 		go build -buildvcs=false -o bin/ "$3"`
 	build := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir, commit, program)
 	build.Dir, build.Stderr = checkout, os.Stderr

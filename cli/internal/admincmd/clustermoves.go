@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/placement"
 	"github.com/millrace/millrace/internal/text/bytesize"
-	"github.com/millrace/millrace/log/client"
 )
 
 // moveFlags are shared by the commands that reassign partitions.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/placement"
-	"github.com/millrace/millrace/log/client"
 )
 
 // A rebalance that had moved everything ended with status 1, because an application had deleted a topic meanwhile.

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/recordfmt"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/connectors/codec/framed"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/schemas/framed"
 )
 
 // consumeFlags holds the flags of consume.

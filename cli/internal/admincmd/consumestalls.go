@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // stallCheck is how often consume --share looks whether its group advances.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/codec/framed"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/schemas/framed"
 	"github.com/millrace/millrace/internal/schemas/schemafile"
-	"github.com/millrace/millrace/log/client"
 )
 
 // schemaTypes maps the extension of a schema's file to its type.

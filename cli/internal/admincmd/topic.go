@@ -16,8 +16,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logview"
-	"github.com/millrace/millrace/log/client"
 )
 
 type topicCommands struct {

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/internal/text/bytesize"
-	"github.com/millrace/millrace/log/client"
 )
 
 const tieringKey = "remote.storage.enable"

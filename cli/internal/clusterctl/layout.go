@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
 	"github.com/millrace/millrace/internal/kafka/placement"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Targets returns the nodes of a cluster as a plan sees them: a retiring node keeps nothing.

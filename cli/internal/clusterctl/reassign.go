@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/placement"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Reassignment is a partition that is moving, or queued for it (KIP-455).

@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // maxUnexplained bounds the keys that a comparison holds, to about 25 MB. More keys take more passes.

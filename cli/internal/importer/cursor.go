@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // cursor reads the stable batches of a partition on one side. It moves the replica's bounds along with the log's.

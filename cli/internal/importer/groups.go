@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logview"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
 // group is a group of the source that reads topics of the import.

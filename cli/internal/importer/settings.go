@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/text/shell"
-	"github.com/millrace/millrace/log/client"
 )
 
 // copySettings adds the source's group configs, quotas and ACLs to the target, and notifies of those that cannot

@@ -8,9 +8,9 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/text/fielddoc"
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

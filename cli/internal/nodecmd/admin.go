@@ -20,14 +20,14 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/tokenfile"
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/internal/run/admin"
 	"github.com/millrace/millrace/internal/run/pipeview"
 	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
 )
 
 // The default addresses of the admin server. They differ so that a run never takes a server's port.

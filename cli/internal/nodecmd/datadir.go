@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Log returns the commands that inspect a data directory.

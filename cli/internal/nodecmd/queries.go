@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
 	"github.com/millrace/millrace/internal/text/bytesize"
 )
 

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
 	"github.com/millrace/millrace/internal/net/httpguard"
 	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/registry"
 	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/registry"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/console"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/registry"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/registry"
 )
 
 // Planning opens no port.

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/run/launch"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -24,11 +24,11 @@ import (
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/internal/text/style"
-	"github.com/millrace/millrace/log/client"
 )
 
 // schemaFile is the JSON Schema that create writes beside a pipeline.

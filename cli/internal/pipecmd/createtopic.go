@@ -7,8 +7,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/infer"
-	"github.com/millrace/millrace/log/client"
 )
 
 // guessTopic guesses from a topic's first records. Without any, it takes the topic's subject, which name

@@ -16,12 +16,12 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/internal/program/onstart"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/run/pipeview"
 	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/internal/text/shell"
-	"github.com/millrace/millrace/log/client"
 )
 
 // explainNoOutput returns notes on the sources that read nothing and on the first operator

@@ -15,9 +15,9 @@ import (
 	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/run/pipetest"
 	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/operators/spec"
-	"github.com/millrace/millrace/pipetest"
 )
 
 // tester is one run of test.

@@ -11,10 +11,10 @@ import (
 	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/registry"
 	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/registry"
 )
 
 // clearTimeout bounds the removal of the previous version's data from the built-in log.

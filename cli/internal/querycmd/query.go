@@ -21,10 +21,10 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/text/style"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // Help describes the syntax.

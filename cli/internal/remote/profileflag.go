@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/text/shell"
-	"github.com/millrace/millrace/log/client"
 )
 
 func (r *Cluster) profileFlag(c *cobra.Command, usage string) {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/registryclient"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/internal/run/launch"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/schemas/registryclient"
 )
 
 // registryVariable names a registry for brokers, unless --registry or their profile does.

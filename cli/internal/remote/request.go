@@ -14,9 +14,9 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/internal/text/style"
-	"github.com/millrace/millrace/log/client"
 )
 
 // WithAdmin connects, runs do with an admin client and disconnects.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/logview"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Selection is the part of a topic that a command reads. Its fields are the flags of consume.

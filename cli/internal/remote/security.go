@@ -18,9 +18,9 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/credentials"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
-	"github.com/millrace/millrace/log/client"
 )
 
 // passwordVariable holds the password if no file is given. No flag takes a password, because

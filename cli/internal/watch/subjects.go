@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/registry"
+	"github.com/millrace/millrace/internal/registry"
 )
 
 // Subjects is a client of the built-in registry that notes the subjects which a pipeline creates. A version

@@ -14,8 +14,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/run/pipeview"
-	"github.com/millrace/millrace/log/client"
 )
 
 const (

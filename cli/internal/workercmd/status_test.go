@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/profile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // After its worker was killed, status without flags failed, although list read the default brokers.

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/run/launch"
-	"github.com/millrace/millrace/log/client"
 )
 
 // target holds the flags that say which log a command acts on: that of brokers, or that of a stopped run.

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { shift } from "../../../console/web/lib/period.js";
-import { roundTicks, timeTicks } from "../../../console/web/lib/scale.js";
-import { ARRIVAL, axisChoices, currentRows, toSeries, windowStep } from "../../../console/web/lib/series.js";
-import { fold, stack } from "../../../console/web/lib/stack.js";
+import { shift } from "../../../internal/console/web/lib/period.js";
+import { roundTicks, timeTicks } from "../../../internal/console/web/lib/scale.js";
+import { ARRIVAL, axisChoices, currentRows, toSeries, windowStep } from "../../../internal/console/web/lib/series.js";
+import { fold, stack } from "../../../internal/console/web/lib/stack.js";
 
 /** @param {Record<string, string>} schema */
 const fields = (schema) => Object.entries(schema).map(([name, type]) => ({ name, type }));

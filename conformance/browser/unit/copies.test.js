@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 Object.assign(globalThis, { document: new EventTarget() }); // dom.js listens to it as it loads
-const { withAxes } = await import("../../../console/web/pages/pipeline/copies.js");
+const { withAxes } = await import("../../../internal/console/web/pages/pipeline/copies.js");
 
 const TYPES = { day: "date", store: "int64", city: "string|null", revenue: "decimal(2)" };
 

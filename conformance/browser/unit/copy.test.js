@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { shellWord, yamlText } from "../../../console/web/lib/quote.js";
-import { asCommand } from "../../../console/web/pages/explore/copy.js";
+import { shellWord, yamlText } from "../../../internal/console/web/lib/quote.js";
+import { asCommand } from "../../../internal/console/web/pages/explore/copy.js";
 
 test("a shell reads each word back", () => {
   const words = ["", "-1h", "a b", "it's", "$HOME", "`echo`", "*", "~", "#", "{a,b}", "a\n", "\\", "é"];

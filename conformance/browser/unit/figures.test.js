@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MICROSECONDS, quantities } from "../../../console/web/lib/format.js";
-import { Exact } from "../../../console/web/lib/json.js";
-import { roundTicks, tickLabels } from "../../../console/web/lib/scale.js";
+import { MICROSECONDS, quantities } from "../../../internal/console/web/lib/format.js";
+import { Exact } from "../../../internal/console/web/lib/json.js";
+import { roundTicks, tickLabels } from "../../../internal/console/web/lib/scale.js";
 
 /** @param {unknown[]} values @param {string} [unit] */
 const shown = (values, unit) => values.map(quantities(values, unit)).join("; ").replace(/\s/g, " ");

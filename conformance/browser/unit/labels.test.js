@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { server } from "../../../console/web/lib/api.js";
+import { server } from "../../../internal/console/web/lib/api.js";
 
 Object.assign(globalThis, { document: new EventTarget() }); // dom.js listens to it as it loads
-const { noRows, realRange } = await import("../../../console/web/pages/explore/labels.js");
+const { noRows, realRange } = await import("../../../internal/console/web/pages/explore/labels.js");
 
 /** @param {string} from @param {string[]} notes @returns {any} */
 const answer = (from, ...notes) => ({ range: { from }, notes, zone: "Asia/Kolkata" });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { layout } from "../../../console/web/lib/layout.js";
+import { layout } from "../../../internal/console/web/lib/layout.js";
 
-/** @import { Point, Size } from "../../../console/web/lib/layout.js" */
+/** @import { Point, Size } from "../../../internal/console/web/lib/layout.js" */
 
 const node = { width: 144, height: 58 };
 const label = { width: 60, height: 34 };

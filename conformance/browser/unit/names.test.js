@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { namesAt, sourcesAt, sourcesIn } from "../../../console/web/pages/explore/names.js";
+import { namesAt, sourcesAt, sourcesIn } from "../../../internal/console/web/pages/explore/names.js";
 
 const vocabulary = { sources: ["orders", "order", "web-clicks", "shop:hours"], reserved: ["order", "end", "or"] };
 const columns = ["city", "Unit price", "end", "user.id"].map((name) => ({ name, type: "string" }));

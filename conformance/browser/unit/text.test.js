@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, encode, match } from "../../../console/web/lib/address.js";
-import * as format from "../../../console/web/lib/format.js";
-import { layOut, parse, stringify } from "../../../console/web/lib/json.js";
-import { eventParser } from "../../../console/web/lib/sse.js";
+import { decode, encode, match } from "../../../internal/console/web/lib/address.js";
+import * as format from "../../../internal/console/web/lib/format.js";
+import { layOut, parse, stringify } from "../../../internal/console/web/lib/json.js";
+import { eventParser } from "../../../internal/console/web/lib/sse.js";
 
 test("numbers round into the next unit", () => {
   assert.deepEqual([0, 999.4, 999.5, -1234, 999_999, null].map(format.compact), [

@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/text/shell"
-	"github.com/millrace/millrace/log/client"
 )
 
 // permission is an ACL that a pipeline needs.

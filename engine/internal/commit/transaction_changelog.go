@@ -3,7 +3,7 @@ package commit
 import (
 	"time"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/statestore"
 )
 

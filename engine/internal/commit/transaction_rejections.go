@@ -7,7 +7,7 @@ import (
 	"hash/maphash"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // Rejections holds the records that the log permanently rejected in the open epoch. A rejection

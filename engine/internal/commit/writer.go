@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // Writer produces an epoch's records, in a transaction unless the pipeline runs at least once.

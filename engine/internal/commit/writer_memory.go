@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // MemoryLog is a Writer that holds only internal topics and one open transaction.

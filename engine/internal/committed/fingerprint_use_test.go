@@ -18,9 +18,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/run/pipetest"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	_ "github.com/millrace/millrace/operators/builtin"
-	"github.com/millrace/millrace/pipetest"
 )
 
 const wholePipeline = `

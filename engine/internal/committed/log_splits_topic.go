@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // readSplits returns the content of the splits topic. Callers may write the result back, so it checks against the group's

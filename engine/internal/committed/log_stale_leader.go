@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // After a network partition, a broker believes for some seconds that it still leads, and answers with old offsets.

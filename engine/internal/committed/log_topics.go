@@ -13,9 +13,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Compaction skips the active segment. With Kafka's default of 1 GiB, the splits topic, which

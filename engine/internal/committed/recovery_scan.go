@@ -7,8 +7,8 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // RecoveryScan is what a run finds in the log: the last epoch, and what has happened since to the offsets and records

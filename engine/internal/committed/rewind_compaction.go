@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // A rewind reads a source's topic again, and compaction may have removed some of its records by then. This file finds the

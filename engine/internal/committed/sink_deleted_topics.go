@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // CheckStreamTopics fails if a sink writes a stream to a topic that has been deleted since the pipeline's last version

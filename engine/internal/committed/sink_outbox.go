@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Outbox is what an epoch records about a sink's outbox: the internal topic in which committed rows wait for their

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
-	"github.com/millrace/millrace/log/client"
 )
 
 // A table can replace a stream in a sink's topic. No tombstone deletes a record without a key, and retention would delete

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
-	"github.com/millrace/millrace/log/client"
 )
 
 // If a source takes its event time from a record's arrival, a replay must find the same times. So epochs store them in

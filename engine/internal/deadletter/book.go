@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // The kinds of record in the redrive topic; docs/internals/redrive.md has their format.

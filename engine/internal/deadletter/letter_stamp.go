@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // stampHeader is the header of a dead letter that holds its Stamp, as JSON.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // Outcomes counts records by what has become of them.

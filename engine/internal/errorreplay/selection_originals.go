@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 )
 
 // fetchOriginals gives each chosen request its source record. A letter has neither the record's headers nor its

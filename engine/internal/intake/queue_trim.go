@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 )
 
 // trimEvery is the time between two trims, unless an intake keeps its records for less.

@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 )
 
 // stopGrace is how long an append that has begun may take after its receiver was asked to end. Without that time, every

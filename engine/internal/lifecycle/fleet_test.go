@@ -12,9 +12,9 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/log/client"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // These cases of a gap are beyond the model: exactly what is written, what the status shows, and retention during a replay.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/icebergtest"
-	"github.com/millrace/millrace/log/client"
 )
 
 // outputDir holds the files of sinks.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 )
 
 // TestTemporaryState holds laws 1 and 6 for one run over bounded input without --data.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/run/pipetest"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/pipetest"
 )
 
 func (b *banking) expectWarning(text string) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/engine/internal/layout"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // A subscription's user data is a layout.Claim, and an assignment's user data is the layout.Roster. Both are JSON,

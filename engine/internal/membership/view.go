@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/layout"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // View is what a worker knows of its group. Its slices are shared and must not be changed.

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // A target can lose delivered rows, for example in a failover, or be replaced by another. This file calls the sink's

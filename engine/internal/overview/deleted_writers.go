@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Remains describes the rows that outlast their pipeline in a stream's topic, or at a receiver such as a webhook. Other

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // keep stores values as JSON under their keys, in a compacted topic that outlasts the pipeline which they describe.

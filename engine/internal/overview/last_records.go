@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // lastOffsets is how much of a partition's end readLast reads. It allows for the transaction markers of many shards.

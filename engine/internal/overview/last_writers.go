@@ -13,10 +13,10 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	logrecord "github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
-	logrecord "github.com/millrace/millrace/log/record"
 )
 
 // LastWriters reports whether a topic has committed records, and returns the pipelines that have written its last

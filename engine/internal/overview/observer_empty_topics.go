@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // emptyGrace is how long a pipeline can run before its producers have started.

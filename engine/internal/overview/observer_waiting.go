@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // firstRecordsWait bounds the look at the waiting records, which may be in a slow tier.

@@ -6,8 +6,8 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Reads returns the topics that a pipeline reads, and how it reads each. If the splits topic cannot be read, or an

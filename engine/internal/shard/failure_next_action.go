@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shuffle"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // A redrive (`millrace pipeline replay-errors`) reprocesses dead letters in the running pipeline. The command writes

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // RunOnce runs an open shard with empty temporary state, and discards what the shard writes to the log. It returns when

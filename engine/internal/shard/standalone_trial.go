@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // This file supports engine.Trial, which runs a pipeline's tests in memory.

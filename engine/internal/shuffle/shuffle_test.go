@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 const topic = "p.exchange"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/storage/errno"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 )
 
 const (

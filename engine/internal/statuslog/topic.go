@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
 )
 
 const (

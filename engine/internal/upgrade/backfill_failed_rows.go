@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/text/shell"
-	"github.com/millrace/millrace/log/client"
 )
 
 // failedRows describes the rows that have failed at one node in a backfill, and are therefore missing from the new

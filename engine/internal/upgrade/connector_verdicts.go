@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 // A source or sink compares its external system with what the pipeline has recorded of it. If they differ, the result

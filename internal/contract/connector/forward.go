@@ -1,6 +1,6 @@
 package connector
 
-import "github.com/millrace/millrace/log/record"
+import "github.com/millrace/millrace/internal/kafka/record"
 
 // This file defines how the records of a topic reach a sink with `forward`.
 //

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
 )
 
 func TestEndOffset(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
 // MissingTopic is the error of a topic that is selected by its name, and does not exist.

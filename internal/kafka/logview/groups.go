@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
 // ErrIncomplete is wrapped by the error of a list that lacks some node's share.

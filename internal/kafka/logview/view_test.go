@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
-	"github.com/millrace/millrace/log/client"
 )
 
 type requestFunc func(context.Context, kmsg.Request) (kmsg.Response, error)

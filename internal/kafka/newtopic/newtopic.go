@@ -9,8 +9,8 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/clusterapi"
-	"github.com/millrace/millrace/log/client"
 )
 
 // MaxBatchBytes is max.message.bytes of a topic for rows. It has room for a row of 16 MiB in base64.

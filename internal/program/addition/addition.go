@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/db/pgcatalog"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/log/client"
 )
 
 // newCatalog returns the catalog of a session's query, or nil for any other. It reads nothing until the statement needs it.

@@ -3,8 +3,8 @@ package ask
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // commit holds the ends of a pipeline's sinks at one of its commits.

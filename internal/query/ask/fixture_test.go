@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 
 	_ "github.com/millrace/millrace/connectors/generate"
 	_ "github.com/millrace/millrace/connectors/stdout"

@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/query/versioned"
-	"github.com/millrace/millrace/log/client"
 )
 
 // holding is how a query reads a sink from Env.Memory.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/log/client"
 )
 
 // noteSinkLosses names the results in the query's range that lack rows.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/record"
 )
 
 // checkFiltered fails unless a query filters keys while it reads, and gives some rows.

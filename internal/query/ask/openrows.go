@@ -7,11 +7,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/query/lineage"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // A window closes for all keys at once, so a few of its rows tell whether it is open. These limits count witnesses.

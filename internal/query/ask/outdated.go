@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

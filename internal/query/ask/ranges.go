@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/log/client"
 )
 
 // seekTime returns the record time from which rows can be in the range, or zero if any can.

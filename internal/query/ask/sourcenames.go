@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/log/client"
 )
 
 // resolve returns the topic or the PIPELINE:NAME that a source of a SELECT names.

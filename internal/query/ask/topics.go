@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
-	"github.com/millrace/millrace/log/client"
 )
 
 // The name of a topicInput can also be a pattern or a list. The query then reads the partitions of all its topics.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 var errOtherLog = errors.New("the index describes another log")

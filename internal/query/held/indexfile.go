@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // An index's file is big endian:

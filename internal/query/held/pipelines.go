@@ -3,9 +3,9 @@ package held
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
 )
 
 // maxPipelines bounds those that a Store remembers.

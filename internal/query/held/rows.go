@@ -10,10 +10,10 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

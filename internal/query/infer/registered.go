@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/codec/framed"
 	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/schemas/framed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/codec/framed"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/internal/schemas/framed"
 )
 
 var errSampleFull = errors.New("the sample is full")

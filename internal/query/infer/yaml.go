@@ -11,9 +11,9 @@ import (
 	"unicode"
 
 	"github.com/millrace/millrace/internal/contract/undeclared"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/text/yamltext"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

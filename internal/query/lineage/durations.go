@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // keepsUnit matches the calls whose result has the unit of their only argument. SQL wraps a duration in int.

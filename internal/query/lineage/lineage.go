@@ -14,9 +14,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // Rows is the key in Columns for the values by which rows were filtered or ranked.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // dateBin matches the translation of SQL's date_bin, and captures its time, origin and stride.

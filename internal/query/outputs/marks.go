@@ -8,9 +8,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/restoredtopic"
-	"github.com/millrace/millrace/log/client"
 )
 
 // maxRewinds bounds the marks of a topic, which every epoch records.

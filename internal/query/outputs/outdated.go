@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
 // outdatedPrefix begins the keys of Outdated records: outdated/TOPIC/SINK/EPOCH/NUMBER.

@@ -13,10 +13,10 @@ import (
 	"unicode"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/text/calendar"
-	"github.com/millrace/millrace/log/client"
 )
 
 // maxDepth is how deep a pipeline file can nest objects.

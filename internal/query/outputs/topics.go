@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
-	"github.com/millrace/millrace/log/client"
 )
 
 // TopicFinding says that an existing topic does not fit the sink that writes it.

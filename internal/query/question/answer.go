@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/presence"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

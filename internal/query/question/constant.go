@@ -3,7 +3,7 @@ package question
 import (
 	"regexp"
 
-	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/internal/expr"
 )
 
 // A habit from SQL can give a valid expression that reads no column: "city" is text here, and 1 is no position in by.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/diagnosis"
-	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
 

@@ -3,8 +3,8 @@ package question
 import (
 	"regexp"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 var conjunction = regexp.MustCompile(` (and|&&) `)

@@ -3,9 +3,9 @@ package question
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // Stateless is the operator of a step that no verb has.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/console"
 	"github.com/millrace/millrace/internal/run/admin"
 	"github.com/millrace/millrace/internal/run/buildinfo"
 	"github.com/millrace/millrace/internal/run/pipemetrics"

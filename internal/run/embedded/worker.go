@@ -15,14 +15,14 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/registryclient"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/internal/run/launch"
+	"github.com/millrace/millrace/internal/schemas/registryclient"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
-	"github.com/millrace/millrace/log/client"
 )
 
 // reachTimeout is how long Open waits for the brokers, or for the log of a directory that belongs to a cluster.

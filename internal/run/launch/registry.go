@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/registryclient"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/registry"
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/registry"
+	"github.com/millrace/millrace/internal/schemas/registryclient"
 )
 
 // RegistryOf returns the built-in schema registry of a cluster, which is read straight from its topic.

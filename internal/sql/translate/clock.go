@@ -3,8 +3,8 @@ package translate
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // ClockBound checks that a filter can follow a term that reads the clock, and reports whether rows leave by it. The

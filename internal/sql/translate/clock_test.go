@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // localBounds has conditions that a filter could follow while it compared local times as instants.

@@ -3,8 +3,8 @@ package translate
 import (
 	"regexp"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // An exactForm is the arithmetic of a numeric float64 over its decimals and integers, without any conversion.

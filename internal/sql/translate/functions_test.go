@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/contract/funcnames"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate/scripts"
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 func TestReferenceIsCurrent(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/presence"
 	"github.com/millrace/millrace/internal/contract/undeclared"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // member translates x.name of an object, a map or JSON.

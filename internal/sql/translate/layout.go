@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // A layoutField is a pattern of to_char and to_timestamp.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // An Env is what expressions can refer to.

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate/scripts"
 	"github.com/millrace/millrace/internal/text/calendar"
 	_ "github.com/millrace/millrace/operators/builtin" // registers the aggregate functions
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // parse reads an expression, and resolves its names as the lowering does.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/internal/expr"
 )
 
 func TestExplain(t *testing.T) {

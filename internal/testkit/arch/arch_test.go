@@ -23,7 +23,7 @@ func TestCheckSees(t *testing.T) {
 	for name, c := range map[string]struct{ path, text, want string }{
 		"an arrow upwards":          {"dsl/a.go", "// Package dsl x\npackage dsl\nimport _ \"" + ours + "engine\"", "does not stand below"},
 		"the same layer":            {"statestore/a.go", "// Package statestore x\npackage statestore\nimport _ \"" + ours + "internal/text/calendar\"", "does not stand below"},
-		"Kafka in the dataflow":     {"engine/internal/dataflow/a.go", "// Package dataflow x\npackage dataflow\nimport _ \"" + ours + "log/client\"", "belongs to"},
+		"Kafka in the dataflow":     {"engine/internal/dataflow/a.go", "// Package dataflow x\npackage dataflow\nimport _ \"" + ours + "internal/kafka/client\"", "belongs to"},
 		"two verbs":                 {"connectors/topic/a.go", "// Package topic x\npackage topic\nimport _ \"" + ours + "connectors/file\"", "does not stand below"},
 		"upwards within the log":    {"log/internal/storage/a.go", "// Package storage x\npackage storage\nimport _ \"" + ours + "log/internal/replica\"", "does not stand below"},
 		"an unknown package":        {"util/a.go", "// Package util x\npackage util", "no layer for this package"},
@@ -32,7 +32,7 @@ func TestCheckSees(t *testing.T) {
 		"the standard log in tests": {"engine/a_test.go", "package engine\nimport \"log\"", "log/slog"},
 		"Pebble elsewhere":          {"engine/a.go", "// Package engine x\npackage engine\nimport _ \"github.com/cockroachdb/pebble/v2/vfs\"", "belongs to statestore"},
 		"YAML elsewhere":            {"cli/a.go", "// Package cli x\npackage cli\nimport _ \"gopkg.in/yaml.v3\"", "belongs to dsl"},
-		"kgo elsewhere":             {"connectors/topic/a.go", "// Package topic x\npackage topic\nimport _ \"github.com/twmb/franz-go/pkg/kgo\"", "belongs to log/client"},
+		"kgo elsewhere":             {"connectors/topic/a.go", "// Package topic x\npackage topic\nimport _ \"github.com/twmb/franz-go/pkg/kgo\"", "belongs to internal/kafka/client"},
 		"a fake outside of tests":   {"cli/a.go", "// Package cli x\npackage cli\nimport _ \"github.com/twmb/franz-go/pkg/kfake\"", "belongs to tests"},
 		"the log in the engine":     {"engine/a.go", "// Package engine x\npackage engine\nimport _ \"" + ours + "log\"", "belongs to cli"},
 		"a long file":               {"engine/a.go", "// Package engine x\npackage engine\n" + strings.Repeat("\n", maxLines), "divide it"},
@@ -55,7 +55,7 @@ func TestCheckAllows(t *testing.T) {
 	faults, err := Check(fstest.MapFS{
 		"cmd/millrace/main.go":         {Data: []byte("// Command millrace x\npackage main\nimport _ \"" + ours + "cli\"")},
 		"cli/internal/nodecmd/node.go": {Data: []byte("// Package nodecmd x\npackage nodecmd\nimport (\n_ \"" + ours + "engine\"\n_ \"" + ours + "log\"\n\"log/slog\"\n)")},
-		"engine/engine.go":             {Data: []byte("// Package engine x\npackage engine\nimport _ \"" + ours + "log/client\"")},
+		"engine/engine.go":             {Data: []byte("// Package engine x\npackage engine\nimport _ \"" + ours + "internal/kafka/client\"")},
 		"engine/engine_test.go":        {Data: []byte("package engine\nimport (\n_ \"" + ours + "cli\"\n_ \"github.com/cockroachdb/pebble/v2\"\n)")},
 		"bench/peer/peer.go":           {Data: []byte("// Package peer x\npackage peer\nimport _ \"github.com/twmb/franz-go/pkg/kgo\"")},
 		"statestore/store.go":          {Data: []byte("// Package statestore x\npackage statestore\nimport _ \"github.com/cockroachdb/pebble/v2\"")},

@@ -20,13 +20,13 @@ func TestImportersDoNotCompilePebble(t *testing.T) {
 func TestImportersDoNotCompileOurGenerics(t *testing.T) {
 	testseed.Long(t)
 	checkGenericMethods(t, module+"/log/internal/meta", "log/internal/meta", "log/internal/meta/host", "log")
-	checkGenericMethods(t, module+"/operators/expr", "operators/expr", "dsl", "engine/internal/dataflow")
+	checkGenericMethods(t, module+"/internal/expr", "internal/expr", "dsl", "engine/internal/dataflow")
 }
 
 // A sync.Map is a generic type inside (ADR 30). Package commit sees the plan, the committed log and the monitor.
 func TestImportersDoNotCompileSyncMap(t *testing.T) {
 	testseed.Long(t)
-	checkGenericMethods(t, "internal/sync", "internal/contract/funcnames", "log/client", "engine/internal/commit")
+	checkGenericMethods(t, "internal/sync", "internal/contract/funcnames", "internal/kafka/client", "engine/internal/commit")
 }
 
 // checkGenericMethods checks that importers compile no method of a generic type that origin declares. user must

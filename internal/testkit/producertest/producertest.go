@@ -1,4 +1,4 @@
-// Package producertest tests log/client's producer against a cluster, so that the built-in log and
+// Package producertest tests internal/kafka/client's producer against a cluster, so that the built-in log and
 // Apache Kafka get the same tests: faults while five batches are in flight, and compressed topics.
 package producertest
 
@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/testkit/testwait"
-	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/log/record"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
-	"github.com/millrace/millrace/log/client"
 )
 
 // Topics returns the last committed value of each key in the topics schema.TABLE, by table.

@@ -1,9 +1,9 @@
 package broker
 
 import (
-	"github.com/millrace/millrace/log/internal/buffers"
+	"github.com/millrace/millrace/internal/kafka/buffers"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/replica"
-	"github.com/millrace/millrace/log/record"
 )
 
 // abortTracker tells which batches of one read belong to aborted transactions. It must see them all, in order.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/meta"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Bounds of firstBatches. Clients retry within a second, and each attempt renews the entry.

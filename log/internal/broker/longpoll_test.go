@@ -3,8 +3,8 @@ package broker
 import (
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/replica"
-	"github.com/millrace/millrace/log/record"
 )
 
 // A transaction that reaches into two reads of one answer is in it once.

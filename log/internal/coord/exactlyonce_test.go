@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -14,7 +15,6 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/sim"
 	"github.com/millrace/millrace/log/internal/txn"
-	"github.com/millrace/millrace/log/record"
 )
 
 // The world of these tests is what both coordinators are for: workers of one group

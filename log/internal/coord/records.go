@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // KV is a record to append. A nil Value is a tombstone.

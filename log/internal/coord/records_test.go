@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // TestDecode: what a core appends is what Replay gets.

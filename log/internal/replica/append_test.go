@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
-	"github.com/millrace/millrace/log/record"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

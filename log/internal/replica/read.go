@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Fetch reads about maxBytes of whole batches visible at iso, starting with the one that

@@ -5,9 +5,9 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
-	"github.com/millrace/millrace/log/record"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

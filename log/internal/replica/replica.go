@@ -15,8 +15,8 @@ package replica
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Isolation is a reader's isolation level.

@@ -3,9 +3,9 @@ package replica
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Fetched implements transport.Source.

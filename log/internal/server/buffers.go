@@ -1,6 +1,6 @@
 package server
 
-import "github.com/millrace/millrace/log/internal/buffers"
+import "github.com/millrace/millrace/internal/kafka/buffers"
 
 // maxKeptReply bounds a buffer that is kept for encoding responses without records.
 const maxKeptReply = 256 << 10

@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/millrace/millrace/log/internal/buffers"
+	"github.com/millrace/millrace/internal/kafka/buffers"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 

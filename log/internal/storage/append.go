@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Origin identifies the source of an append, which determines the checks it gets.

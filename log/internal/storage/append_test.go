@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/log/record"
 )
 
 func TestAppendStampsItsOwnCopy(t *testing.T) {

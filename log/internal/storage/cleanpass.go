@@ -10,9 +10,9 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // CleanStats summarizes the compaction of a log.

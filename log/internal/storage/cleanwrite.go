@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // cleanedSuffix marks a segment that compaction is writing. The file is garbage unless a

@@ -1,6 +1,6 @@
 package storage
 
-import "github.com/millrace/millrace/log/record"
+import "github.com/millrace/millrace/internal/kafka/record"
 
 // headersOnly is the Allocator of AppendHeaders.
 type headersOnly struct {

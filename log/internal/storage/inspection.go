@@ -7,9 +7,9 @@ import (
 	"io"
 	"sort"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // inspection finds the holes in a snapshot of one segment.

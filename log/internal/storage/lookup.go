@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // TimestampOffset is the result of a timestamp lookup.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // TestTimesAgainstAList compares lookups by time with a walk over all timestamps,

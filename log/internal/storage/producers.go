@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // batchesKept is the number of recent batches kept per producer, so that a retry gets the

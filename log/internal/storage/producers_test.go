@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/log/record"
 )
 
 // TestSequences walks through a producer's life, one append after another.

@@ -10,9 +10,9 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // reader is a log's read path. Reads do their I/O without a lock, so a segment can be

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
-	"github.com/millrace/millrace/log/record"
 )
 
 // TestReadAtTheEndOpensNothing: a caller that reads what was appended lately does so through the

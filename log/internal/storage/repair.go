@@ -9,9 +9,9 @@ import (
 	"path"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // ErrUnfit means that a replica cannot fill a hole, although it is not damaged itself.

@@ -6,8 +6,8 @@ import (
 	"io"
 	"syscall"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Allocator supplies the buffers that a read fills.

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // everything is a disk with all kinds of files: finished and compacted segments,

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // logVerifier reads one partition for VerifyDir.

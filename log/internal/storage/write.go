@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // smallWrite is the largest batch that is copied after its new header and written in one

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/log/internal/buffers"
+	"github.com/millrace/millrace/internal/kafka/buffers"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/meta"
-	"github.com/millrace/millrace/log/record"
 )
 
 // downloadsAhead hides the store's latency. The chains that are being read share it, which bounds memory.

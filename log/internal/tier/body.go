@@ -5,9 +5,9 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/millrace/millrace/log/internal/buffers"
+	"github.com/millrace/millrace/internal/kafka/buffers"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // chunkBytes is how much a body reads at once. It stays in the processor's cache until it is sent.

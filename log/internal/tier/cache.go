@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/buffers"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/internal/buffers"
 )
 
 const (

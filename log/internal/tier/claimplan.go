@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/log/internal/buffers"
+	"github.com/millrace/millrace/internal/kafka/buffers"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/millrace/millrace/log/record"
 )
 
 // ClaimPlan is how a tier differs from a cluster's metadata.

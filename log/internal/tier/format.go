@@ -10,9 +10,9 @@ import (
 	"io/fs"
 	"sort"
 
-	"github.com/millrace/millrace/log/internal/buffers"
+	"github.com/millrace/millrace/internal/kafka/buffers"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // An object is, in big-endian order:

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/millrace/millrace/log/record"
 )
 
 // ErrSlow means that a search has run out of time while the store works. The next one continues it.

@@ -8,10 +8,10 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // draft is an object that is ready to be uploaded. Its name, size and checksum must be known

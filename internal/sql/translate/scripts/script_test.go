@@ -20,12 +20,12 @@ import (
 	_ "github.com/millrace/millrace/connectors/file"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/sql/syntax"
 	"github.com/millrace/millrace/internal/sql/translate"
 	"github.com/millrace/millrace/internal/text/calendar"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 )
 
 // A script is a file of testdata. It begins with its "zone", its "schema" and each "row" in JSON; the column id is added.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/core"
-	"github.com/millrace/millrace/log/record"
 )
 
 // ErrAppend is the error that Bench.Fail injects.

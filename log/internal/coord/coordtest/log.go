@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Log is a coord.Log in memory, for hosts. It is safe for concurrent use.

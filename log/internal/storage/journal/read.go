@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
-	"github.com/millrace/millrace/log/record"
 )
 
 // Entry locates one append in the journal, for replay.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sort"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // OffsetEntry maps a batch's offset to its position in the segment.

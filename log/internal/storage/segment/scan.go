@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/millrace/millrace/log/record"
+	"github.com/millrace/millrace/internal/kafka/record"
 )
 
 // ErrBadBatch reports bytes that are not a valid batch, as opposed to an I/O error.

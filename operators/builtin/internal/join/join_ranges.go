@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/internal/expr"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/undeclared"
+	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
