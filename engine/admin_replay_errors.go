@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/errorreplay"
+	"github.com/millrace/millrace/engine/internal/migrate"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/kafka/client"
 )
@@ -40,7 +40,7 @@ func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorRepla
 	}
 	p, c := plan.New(o.Graph), client.New(o.Cluster, client.Options{Logger: o.Logger})
 	r, err := errorreplay.Plan(ctx, errorreplay.Options{
-		Filter: f, Plan: p, Client: c, Log: committed.NewLog(c, p, false, o.Logger).Preview(), Connector: o.env, Principal: o.Principal,
+		Filter: f, Plan: p, Client: c, Log: migrate.NewLog(c, p, false, o.Logger).Preview(), Connector: o.env, Principal: o.Principal,
 		MaxRecords: maxRedriveRecords, MaxBytes: maxRedriveBytes,
 	})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/migrate"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/kafka/client"
 )
@@ -40,7 +40,7 @@ func graphForChangefeeds(ctx context.Context, o Options) *dsl.Graph {
 	o.setDefaults()
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	log := committed.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger)
+	log := migrate.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger)
 	last, err := log.Preview().ReadEpoch(ctx)
 	if err != nil { // the pipeline has never run; otherwise a take-over reports the error, or the wrong choice of graph
 		return o.Graph

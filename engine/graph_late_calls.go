@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/migrate"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/kafka/client"
@@ -71,7 +72,7 @@ func withAddedCalls(ctx context.Context, o Options, known upgrade.LateCalls) *ds
 
 // readEpochIfReachable reads the last committed epoch. It gives up if the log does not answer within reachTimeout.
 func readEpochIfReachable(ctx context.Context, o Options) (*committed.Epoch, error) {
-	log := committed.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger).Preview()
+	log := migrate.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger).Preview()
 	soon, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	if _, err := log.ClusterID(soon); err != nil {

@@ -101,8 +101,8 @@ func (r *runner) afterCommit(ctx context.Context) {
 //  7. rebuild state that a changed operator cannot read, in separate epochs, and delete unused state;
 //  8. restore the state up to the changelog's end.
 //
-// It returns nil without owning the shard if it has found or committed another layout, or has waited for a pause or a
-// rewind. The caller must then call it again.
+// It returns nil without owning the shard if it has found or committed another layout or format, or has waited for a
+// pause or a rewind. The caller must then call it again.
 func (r *runner) takeOver(ctx context.Context) (err error) {
 	ctx, cancel := r.UntilStopped(ctx)
 	defer cancel()
@@ -129,6 +129,10 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 		now, err := r.AfterBrokenLayout(ctx, broken, upgrade.ResumePolicyOf(r.policy))
 		r.group.observeLayout(now)
 		return err
+	case errors.Is(err, committed.ErrOldFormat) && r.Index == 0:
+		return upgrade.Migrate(ctx, r.Shard, r.policy)
+	case errors.Is(err, committed.ErrOldFormat):
+		return r.group.awaitChange(ctx) // shard 0 is about to migrate the pipeline
 	case errors.Is(err, committed.ErrNoShare):
 		r.ended = expected.Epoch
 		return nil

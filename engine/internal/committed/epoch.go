@@ -133,7 +133,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 			c.Dropped = append(c.Dropped, as)
 		}
 	}
-	names, err := nameNodes(c.plan.Graph, log.Epoch.Names, c.Dropped)
+	names, err := NameNodes(c.plan.Graph, log.Epoch.Names, c.Dropped)
 	if err != nil {
 		return false, err
 	}

@@ -125,7 +125,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	}
 	o.emitted, o.ended = c.emittedAfter(watermarks), c.endedAfter(watermarks)
 	r := &Record{
-		Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(), Stale: c.stale,
+		Format: Format, Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(), Stale: c.stale,
 		Emitted: o.emitted, Ended: o.ended, UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
 		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.Handles) + o.markCount(), Unfinished: o.Unfinished, EndFlush: o.EndFlush,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},

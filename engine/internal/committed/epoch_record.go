@@ -23,6 +23,7 @@ import (
 // compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
 //	epoch                   the last full record of an epoch; see Record
+//	format…                 see FormatKey
 //	mark//delta…            what has moved since; see epoch_record_delta.go
 //	layout                  which shard has what, once the pipeline has been distributed; see shards.go
 //	split/<source>/<split>  position and watermark of a split that has no group offset
@@ -44,6 +45,8 @@ func splitsPartition(p *plan.Plan) client.TopicPartition {
 
 // Record is what an epoch records: under the key "epoch", or as a delta.
 type Record struct {
+	// Format is the version of all records in the splits topic; see epoch_format.go. A shard's record has none.
+	Format  int              `json:"format,omitempty"`
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
 	// AtMs is the Unix time of the commit. Earlier releases record neither AtMs nor Reads.
@@ -203,6 +206,9 @@ type Recorded struct {
 	// provisional holds the rows of the last end-of-input flush, by sink.
 	provisional map[string]provisionalRows
 
+	// Migration is what a preview has raised in memory, without its Records. It is zero for the present format.
+	Migration Migration
+
 	// A recovery scan adds the remaining fields, which are not from the topic.
 	tableTopics  map[string]string // see tableTopicIDs
 	sourceTopics map[string]string // see sourceTopicIDs
@@ -229,12 +235,11 @@ func NewRecorded() *Recorded {
 	}
 }
 
-// Apply applies one record of the splits topic. It ignores tombstones: scanSplits has already applied the tombstones of
-// marks and splits.
+// Apply applies one record of the splits topic. It ignores tombstones, which scanSplits has applied.
 func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
-		return nil // a user deliberately deleted a sink
+		return nil
 	}
 	if string(key) == DeltaKey {
 		l.hasDelta = true
@@ -245,6 +250,7 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	case EpochKey:
 		l.Epoch = Record{} // or the fields that this record omits would keep older values
 		err = json.Unmarshal(value, &l.Epoch)
+	case FormatKey:
 	case LayoutKey:
 		l.Layout = new(layout.Layout)
 		err = json.Unmarshal(value, l.Layout)

@@ -157,6 +157,11 @@ func (c *Epoch) IsDelta() bool { return c.deltas.count > 0 }
 
 // writeRecord writes an epoch's record to the splits topic, in full or as a delta.
 func (o *Outcome) writeRecord(r *Record) error {
+	if r.Epoch == 1 {
+		if err := o.appendRecord(FormatKey, []byte("{}")); err != nil {
+			return err
+		}
+	}
 	mayUseDeltas := o.last.allowsDelta && o.layout == nil && o.began.UnixMilli() >= o.last.deltasFromMs
 	if mayUseDeltas {
 		if value := o.deltas.encode(r); value != nil {

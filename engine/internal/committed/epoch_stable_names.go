@@ -34,10 +34,10 @@ func (k StableNames) Owners(kind dsl.Kind) map[string]string {
 	return nodes
 }
 
-// nameNodes assigns stable names to a graph's nodes. last holds the names of the last epoch, or
+// NameNodes assigns stable names to a graph's nodes. last holds the names of the last epoch, or
 // is nil if none were recorded; `was` or the node's name then applies. dropped lists the names of
 // discarded operator state.
-func nameNodes(g *dsl.Graph, last StableNames, dropped []string) (StableNames, error) {
+func NameNodes(g *dsl.Graph, last StableNames, dropped []string) (StableNames, error) {
 	byKind := map[dsl.Kind][]*dsl.Node{}
 	for _, n := range g.Nodes {
 		if n.Kind != dsl.Operator || plan.Keyed(n) {

@@ -20,6 +20,9 @@ const LookUpTimeout = 2 * time.Second
 
 // Log creates a pipeline's topics, and reads back what its epochs have committed to them.
 type Log struct {
+	// Raise converts the records of an older format. Package migrate sets it.
+	Raise Raiser
+
 	client      *client.Client
 	plan        *plan.Plan
 	logger      *slog.Logger

@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -49,7 +50,10 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 		return err
 	}
 	last := &f.last
-	names, err := nameNodes(into.plan.Graph, last.Names, last.Dropped)
+	if last.Epoch > 0 && last.Format < Format {
+		return ErrOldFormat // the worker of shard 0 is about to migrate it
+	}
+	names, err := NameNodes(into.plan.Graph, last.Names, last.Dropped)
 	if err != nil {
 		return err
 	}
@@ -118,7 +122,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if err := json.Unmarshal(f.text, &f.last); err != nil {
 		return err
 	}
-	if err := f.last.ApplyDelta(f.delta); err != nil {
+	if err := cmp.Or(CheckFormat(f.log.plan.Graph.Name, f.last.Format), f.last.ApplyDelta(f.delta)); err != nil {
 		return err
 	}
 	f.before = f.last.History()

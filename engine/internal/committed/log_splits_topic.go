@@ -2,11 +2,8 @@ package committed
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/millrace/millrace/internal/kafka/client"
 )
@@ -22,44 +19,42 @@ func (l *Log) readSplits(ctx context.Context) (*Recorded, error) {
 }
 
 // readSplitsBy is readSplits for a caller that has fetched the group's offsets.
-func (l *Log) readSplitsBy(ctx context.Context, marks map[client.TopicPartition]client.Committed) (recorded *Recorded, err error) {
-	tp := splitsPartition(l.plan)
-	err = l.readLastEpoch(ctx, tp, marks[tp], func() (uint64, error) {
-		recorded = NewRecorded()
-		err := l.scanSplits(ctx, recorded)
-		return recorded.Epoch.Epoch, err
-	})
-	return recorded, err
+func (l *Log) readSplitsBy(ctx context.Context, marks map[client.TopicPartition]client.Committed) (*Recorded, error) {
+	stored, err := l.readRecords(ctx, marks)
+	if err != nil {
+		return nil, err
+	}
+	return l.decode(ctx, stored)
 }
 
-// scanSplits reads the splits topic. Its active segment holds the records of many thousands of
-// epochs, so only the last record of each key is decoded.
-func (l *Log) scanSplits(ctx context.Context, into *Recorded) error {
-	type record struct {
-		key, value []byte
-		offset     int64
+// readRecords returns the records of the splits topic, in whichever format they have.
+func (l *Log) readRecords(ctx context.Context, marks map[client.TopicPartition]client.Committed) (stored Records, err error) {
+	tp := splitsPartition(l.plan)
+	err = l.readLastEpoch(ctx, tp, marks[tp], func() (uint64, error) {
+		stored, err = l.scanSplits(ctx)
+		var full, delta struct{ Epoch uint64 }
+		decodeSide(stored[EpochKey], &full) // Log.decode reports a record that does not parse
+		decodeSide(stored[DeltaKey], &delta)
+		return max(full.Epoch, delta.Epoch), err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the splits topic: %w", err)
 	}
-	last := map[string]*record{}
-	err := l.ReadWithOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
+	return stored, nil
+}
+
+// scanSplits reads the splits topic. Its active segment holds the records of many thousands of epochs, so it decodes
+// none of them.
+func (l *Log) scanSplits(ctx context.Context) (Records, error) {
+	last := Records{}
+	return last, l.ReadTopic(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, key, value []byte) error {
 		if value == nil {
-			if bytes.HasPrefix(key, []byte(markKind+"/")) || bytes.HasPrefix(key, []byte("split/")) {
-				delete(last, string(key))
-			}
-			return nil // see Recorded.Apply
+			delete(last, string(key))
+		} else if was := last[string(key)]; was != nil {
+			last[string(key)] = append(was[:0], value...)
+		} else {
+			last[string(key)] = bytes.Clone(value)
 		}
-		r := last[string(key)]
-		if r == nil {
-			r = &record{key: bytes.Clone(key), value: []byte{}}
-			last[string(key)] = r
-		}
-		r.value, r.offset = append(r.value[:0], value...), offset
 		return nil
 	})
-	for _, r := range slices.SortedFunc(maps.Values(last), func(a, b *record) int { return cmp.Compare(a.offset, b.offset) }) {
-		if err == nil {
-			err = into.Apply(0, r.key, r.value)
-		}
-		*r = record{} // free the memory early: a source's folder can have a hundred thousand files
-	}
-	return err
 }

@@ -50,7 +50,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 	}
 	if _, exists := topics[l.plan.SplitsTopic()]; exists {
 		if s.Recorded, err = l.readSplitsBy(ctx, s.offsets); err != nil {
-			return nil, fmt.Errorf("read the splits topic: %w", err)
+			return nil, err
 		}
 	}
 	if s.Recorded.Epoch.Temporary {

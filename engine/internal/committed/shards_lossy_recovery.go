@@ -39,7 +39,7 @@ func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecover
 	}
 	recorded, err := l.readSplitsBy(ctx, offsets)
 	if err != nil {
-		return nil, fmt.Errorf("read the splits topic: %w", err)
+		return nil, err
 	}
 	if layout.Newer(of, recorded.Layout).Epoch != of.Epoch {
 		return nil, fmt.Errorf("%w: %s, and another worker has just ended them", connectors.ErrTransient, b.Cause)

@@ -35,7 +35,7 @@ func (r *Record) Intake(p *plan.Plan, as string) plan.Intake {
 // intakesAfter returns the stable name that each source with an intake has after an epoch. It returns nil if the `was`
 // settings in the pipeline file contradict each other, which Epoch.Load reports.
 func intakesAfter(p *plan.Plan, last *Record) map[*dsl.Node]string {
-	names, err := nameNodes(p.Graph, last.Names, last.Dropped)
+	names, err := NameNodes(p.Graph, last.Names, last.Dropped)
 	if err != nil {
 		return nil
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/lockstep"
+	"github.com/millrace/millrace/engine/internal/migrate"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/engine/internal/ownership"
@@ -146,7 +147,7 @@ type Shard struct {
 // New returns a shard without sources and sinks.
 func New(o Options) *Shard {
 	s := &Shard{
-		Options: o, Log: committed.NewLog(o.Client, o.Plan, o.AtLeastOnce, o.Logger), Last: committed.NewEpoch(o.Plan),
+		Options: o, Log: migrate.NewLog(o.Client, o.Plan, o.AtLeastOnce, o.Logger), Last: committed.NewEpoch(o.Plan),
 		txn: commit.NewTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status), quiet: &dataflow.QuietTimes{},
 	}

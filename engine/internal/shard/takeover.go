@@ -104,6 +104,22 @@ func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l 
 	return s.openWriter(ctx)
 }
 
+// CommitMigration raises the pipeline to the present format, in one transaction. The shard must have just been fenced.
+func (s *Shard) CommitMigration(ctx context.Context) error {
+	warnings, err := s.Log.WriteMigration(ctx, s.txn.Log)
+	if err == nil {
+		err = s.txn.Log.Commit(ctx, s.groupMeta(), nil)
+	}
+	if err != nil {
+		return fmt.Errorf("migrate the pipeline's state: %w", err)
+	}
+	s.Logger.Info("the pipeline's state has been migrated, so the release that ran it before can no longer run it", "format", committed.Format)
+	for _, text := range warnings {
+		s.Logger.Warn(text)
+	}
+	return nil
+}
+
 // LoadEpoch loads the record of the last committed epoch into Last, and selects the state partitions that its layout
 // gives to this shard.
 func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {

@@ -41,7 +41,7 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 	}
 	seed := maphash.MakeSeed()
 	audits := p.newHeldAudits()
-	err = p.topics.ReadTopic(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
+	read := func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {
 			return err
@@ -68,9 +68,14 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 			}
 		}
 		return nil
-	})
-	if err != nil {
+	}
+	if err := p.topics.ReadTopic(ctx, p.plan.ChangelogTopic(), make([]int64, n), read); err != nil {
 		return err
+	}
+	for _, r := range p.Recorded.Migration.Changelog {
+		if err := read(r.Partition, r.Key, r.Value); err != nil {
+			return err
+		}
 	}
 	return p.finishAudits(ctx, audits, n)
 }

@@ -26,6 +26,14 @@ func abandonLayout(ctx context.Context, s *shard.Shard, policy *StatePolicy) err
 	if err := s.FenceOthers(ctx); err != nil {
 		return err
 	}
+	if err := checkAbandonment(ctx, s, policy); err != nil {
+		return err
+	}
+	return &committed.BrokenLayout{Layout: of, Cause: committed.Abandoned}
+}
+
+// checkAbandonment fails unless all results stay exact if the layout is ended without draining.
+func checkAbandonment(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	p, err := newPlanner(ctx, envOf(s, s.Log.Preview()), policy)
 	if err != nil {
 		return err
@@ -38,7 +46,7 @@ func abandonLayout(ctx context.Context, s *shard.Shard, policy *StatePolicy) err
 		return errors.Join(&StateLossError{Pipeline: s.Plan.Graph.Name, Lost: refused},
 			fmt.Errorf("to let the previous version take the rows between the shards instead, %s", shard.Detour(s.Plan.Graph.Name)))
 	}
-	return &committed.BrokenLayout{Layout: of, Cause: committed.Abandoned}
+	return nil
 }
 
 // planAbandoned changes a preview planner so that it plans as if the layout had been ended without draining. It fails

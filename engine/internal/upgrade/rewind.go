@@ -64,6 +64,14 @@ func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recou
 		return nil, err
 	}
 	p, err := newPlanner(ctx, envOf(s, s.Log), rewindPolicy(q.AcceptGap))
+	if errors.Is(err, committed.ErrOldFormat) {
+		if _, _, err = PlanRewind(ctx, s, q); err == nil {
+			err = commitMigration(ctx, s, rewindPolicy(q.AcceptGap))
+		}
+		if err == nil {
+			return Rewind(ctx, s, q)
+		}
+	}
 	if err == nil {
 		s.Last.Dropped = nil
 		_, err = s.Last.Load(p.Recorded)

@@ -91,7 +91,7 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 		return nil, err
 	}
 	p.Resume.Report(p.logger)
-	for _, text := range p.unverified {
+	for _, text := range slices.Concat(p.Recorded.Migration.Warnings, p.unverified) {
 		p.logger.Warn(text)
 	}
 	if p.setBack != nil {
