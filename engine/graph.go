@@ -45,7 +45,7 @@ func graphForChangefeeds(ctx context.Context, o Options) *dsl.Graph {
 	if err != nil { // the pipeline has never run; otherwise a take-over reports the error, or the wrong choice of graph
 		return o.Graph
 	}
-	if separate, together := last.SeparateSources(); len(separate) > 0 && !together {
+	if separate, together := last.Positions.SeparateSources(); len(separate) > 0 && !together {
 		if g, err := o.Graph.WithChangefeeds(false); err == nil {
 			return g
 		}
@@ -64,7 +64,7 @@ func graphForWindows(ctx context.Context, o Options) *dsl.Graph {
 	if err != nil { // the pipeline has never run; otherwise a take-over reports the error, or the wrong choice of graph
 		return o.Graph
 	}
-	if g, err := o.Graph.WithWindowOrder(last.StoredParts()); err == nil {
+	if g, err := o.Graph.WithWindowOrder(last.Names.StoredParts()); err == nil {
 		return g
 	}
 	return o.Graph

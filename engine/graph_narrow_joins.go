@@ -38,7 +38,7 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 	}
 	var names, all []string
 	for _, n := range joins {
-		if !isNew && last.HasWholeRows(n) {
+		if !isNew && last.Fingerprints.HasWholeRows(n) {
 			continue
 		}
 		if n.PartOf != "" || isNarrow(n) {

@@ -113,7 +113,7 @@ func superseded(err error) bool {
 func (o *Options) reportLosses(ctx context.Context, s *shard.Shard, recount monitor.Recount) {
 	statuslog.Start(ctx, statuslog.ReporterOptions{
 		Client: s.Client, Pipeline: o.Graph.Name, Logger: s.Logger, Progress: s.Progress, Self: statuslog.Report{Worker: rewindWorker}, Mute: true,
-		Recount: recount, Standing: s.Last.StandingLosses(),
+		Recount: recount, Standing: s.Last.Provenance.StandingLosses(),
 	}).Finish(false)
 }
 

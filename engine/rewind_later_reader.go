@@ -37,7 +37,7 @@ func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan
 		return false, nil
 	}
 	s := r.newOutdatedSearch()
-	for _, topic := range r.Last.NewTopics() {
+	for _, topic := range r.Last.Topics.Added() {
 		end, err := outputs.MarkEnd(ctx, r.Client, topic)
 		if err != nil {
 			return false, err
@@ -63,7 +63,7 @@ func (r *runner) skipOutdated(ctx context.Context, found *committed.RecoveryScan
 	if err != nil {
 		return false, err
 	}
-	r.Last.SkipOutdated(found, rewinds)
+	r.Last.Rewinds.SkipOutdated(found, rewinds)
 	return false, nil
 }
 
@@ -103,7 +103,7 @@ func (r *runner) awaitRewind(ctx context.Context, writer string, topics []string
 // if the rewind has missed this pipeline, and skipOutdated has not found it either. The pipeline has then read the
 // outdated records, and must not count their replacements too.
 func (r *runner) newRewindCheck() dataflow.RewindCheck {
-	skips, beganBefore := r.Last.Skips(), r.Last.BeganBefore()
+	skips, beganBefore := r.Last.Rewinds.Skips(), r.Last.Positions.BeganBefore()
 	return func(ctx context.Context, topic string, tag sinkwatermark.HeaderValue) error {
 		if skips(topic, tag.Rewind) {
 			return nil

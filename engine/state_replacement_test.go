@@ -158,7 +158,7 @@ sinks: {o: {from: t, topic: out}}
 			s.must(err)
 			var got []string
 			for offset := range int64(5) {
-				bound, known := last.HighestBefore(p.Graph.Nodes[0], in, offset+1)
+				bound, known := last.Positions.HighestBefore(p.Graph.Nodes[0], in, offset+1)
 				got = append(got, map[bool]string{true: time.Duration(bound * 1000).String(), false: "?"}[known])
 			}
 			if strings.Join(got, " ") != want {

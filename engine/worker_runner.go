@@ -79,14 +79,14 @@ func (r *runner) runExecutions(ctx context.Context) error {
 
 // history returns what queries must know of the last epoch.
 func (r *runner) history() outputs.History {
-	return outputs.History{Losses: r.Last.SinkLosses(), Refreshes: r.Last.Refreshes}
+	return outputs.History{Losses: r.Last.Provenance.SinkLosses(), Refreshes: r.Last.Sinks.Refreshes}
 }
 
 // afterCommit publishes the history and the losses, unless a take-over is still changing them.
 func (r *runner) afterCommit(ctx context.Context) {
 	if r.reporter != nil && !r.takingOver {
 		r.reporter.Committed(ctx, r.history())
-		_ = r.reporter.UpdateStanding(ctx, r.Last.StandingLosses()) // the next commit tries again
+		_ = r.reporter.UpdateStanding(ctx, r.Last.Provenance.StandingLosses()) // the next commit tries again
 	}
 }
 
@@ -151,7 +151,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if err := r.Resume(ctx, found); err != nil {
 		return err
 	}
-	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.EndFlush) { // a rebuild and a flush would both write results
+	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.Operators.EndFlush) { // a rebuild and a flush would both write results
 		r.Progress.Life.Set(StatusPaused, "")
 		select {
 		case <-changed:
@@ -163,13 +163,13 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if r.reporter == nil {
 		return r.loadOrDistribute(ctx)
 	}
-	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds, r.history()); err != nil {
+	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds.Marks, r.history()); err != nil {
 		return err
 	}
 	if err := r.loadOrDistribute(ctx); err != nil {
 		return err
 	}
-	return errors.Join(r.reporter.TookOver(ctx, r.history()), r.reporter.UpdateStanding(ctx, r.Last.StandingLosses()))
+	return errors.Join(r.reporter.TookOver(ctx, r.history()), r.reporter.UpdateStanding(ctx, r.Last.Provenance.StandingLosses()))
 }
 
 // loadOrDistribute loads the state of a shard that has been taken over, or distributes the pipeline instead.

@@ -116,12 +116,12 @@ func (c *Committer) Due() bool { return slices.ContainsFunc(c.participants, Part
 
 // HasChanges reports whether the open epoch changed anything but watermarks, or the last epoch must be recorded again.
 func (c *Committer) HasChanges(acks *dataflow.Acks) bool {
-	if len(c.Last.Unfinished)+len(acks.Unfinished)+len(acks.Entered) > 0 || c.Due() || acks.ReleasesReaders {
+	if len(c.Last.Operators.Unfinished)+len(acks.Unfinished)+len(acks.Entered) > 0 || c.Due() || acks.ReleasesReaders {
 		return true
 	}
 	renews := c.Last.NeedsCommit() && (len(acks.Splits) > 0 || !c.Last.Layout.Distributed()) // a shard without splits has no offsets to renew
 	return acks.Changed || c.Txn.Written() > 0 || renews || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
-		at := c.Last.Position(r.Node, r.Split.ID)
+		at := c.Last.Positions.At(r.Node, r.Split.ID)
 		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position) || at.Superseded != r.Superseded
 	})
 }
@@ -219,7 +219,7 @@ func (c *Committer) record(ctx context.Context, e *Epoch) error {
 		}
 	}
 	if e.Acks.SinkWatermarks != nil {
-		e.Outcome.SinkWatermarks = e.Acks.SinkWatermarks
+		e.Outcome.Sinks.Watermarks = e.Acks.SinkWatermarks
 	}
 	if e.Acks.Clocks != nil {
 		e.Outcome.AddClocks(e.Acks.Clocks)

@@ -72,9 +72,9 @@ func (s *Sinks) Committed(ctx context.Context, _ *Epoch) error {
 // out of file descriptors.
 func (s *Sinks) Aborted(ctx context.Context) error {
 	for n, sink := range s.All {
-		err := sink.Recover(ctx, s.Last.Handles[n.Name])
+		err := sink.Recover(ctx, s.Last.Sinks.Handles[n.Name])
 		for failures := 1; vfs.OutOfFiles(err) && wait.For(ctx, s.Retrying(err, failures)) == nil; failures++ {
-			err = sink.Recover(ctx, s.Last.Handles[n.Name])
+			err = sink.Recover(ctx, s.Last.Sinks.Handles[n.Name])
 		}
 		if err != nil {
 			return err

@@ -306,7 +306,7 @@ func (l *Recorded) applySplit(rest string, value []byte) error {
 	return nil
 }
 
-// Position is like Epoch.Position, but split.Source is the source's stable name. Unlike the entry in l.Splits, the
+// Position is like Positions.At, but split.Source is the source's stable name. Unlike the entry in l.Splits, the
 // result's watermark is raised to the watermark of plan.AllSplits.
 func (l *Recorded) Position(split SplitKey) SplitState {
 	return l.Splits[split].boundBy(l.Splits[SplitKey{split.Source, plan.AllSplits}])

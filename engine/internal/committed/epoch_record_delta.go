@@ -131,29 +131,36 @@ type deltas struct {
 	bytes int // size of the full record and all its deltas
 }
 
-// loadDeltas sets the time from which epochs may write deltas. An earlier release drops that time from the record, so a
+// deltaLog decides whether an epoch is recorded in full or as a delta.
+type deltaLog struct {
+	written deltas // an Outcome copies it, and its commit replaces it
+	allowed bool
+	fromMs  int64 // the Unix time from which epochs may write deltas
+}
+
+// load sets the time from which epochs may write deltas. An earlier release drops that time from the record, so a
 // record without it starts upgradeGrace again.
-func (c *Epoch) loadDeltas(log *Recorded) {
-	c.deltas, c.allowsDelta = deltas{}, false
+func (d *deltaLog) load(log *Recorded) {
+	d.written, d.allowed = deltas{}, false
 	if log.hasDelta {
-		c.deltas.count = 1
+		d.written.count = 1
 	}
 	afterGrace := time.Now().Add(upgradeGrace).UnixMilli()
 	switch {
 	case log.Epoch.Epoch == 0:
-		c.deltasFromMs = 1
+		d.fromMs = 1
 	case log.Epoch.DeltasFromMs == 0:
-		c.deltasFromMs = afterGrace
+		d.fromMs = afterGrace
 	default:
-		c.deltasFromMs = min(log.Epoch.DeltasFromMs, afterGrace) // the clock may have been ahead
+		d.fromMs = min(log.Epoch.DeltasFromMs, afterGrace) // the clock may have been ahead
 	}
 }
 
 // AllowDeltas sets whether the next epochs may write deltas, which need transactions.
-func (c *Epoch) AllowDeltas(allowed bool) { c.allowsDelta = allowed }
+func (c *Epoch) AllowDeltas(allowed bool) { c.deltas.allowed = allowed }
 
 // IsDelta reports whether the epoch is recorded as a delta.
-func (c *Epoch) IsDelta() bool { return c.deltas.count > 0 }
+func (c *Epoch) IsDelta() bool { return c.deltas.written.count > 0 }
 
 // writeRecord writes an epoch's record to the splits topic, in full or as a delta.
 func (o *Outcome) writeRecord(r *Record) error {
@@ -162,7 +169,7 @@ func (o *Outcome) writeRecord(r *Record) error {
 			return err
 		}
 	}
-	mayUseDeltas := o.last.allowsDelta && o.layout == nil && o.began.UnixMilli() >= o.last.deltasFromMs
+	mayUseDeltas := o.last.deltas.allowed && o.layout == nil && o.began.UnixMilli() >= o.last.deltas.fromMs
 	if mayUseDeltas {
 		if value := o.deltas.encode(r); value != nil {
 			o.deltas.count++

@@ -17,7 +17,7 @@ func (e *epochs) expectDelta(want bool) {
 	if slices.Contains(keys, EpochKey) == want || (e.topic[DeltaKey] != nil) != want {
 		e.Fatalf("epoch %d has written %q, and left the delta %q", e.last.Number.Load(), keys, e.topic[DeltaKey])
 	}
-	offset, _ := e.last.Position(e.source, e.tp.String()).Offset()
+	offset, _ := e.last.Positions.At(e.source, e.tp.String()).Offset()
 	if r := e.recorded().Epoch; r.Epoch != e.last.Number.Load() || r.Offsets[e.tp.String()] != offset || r.Names == nil {
 		e.Fatalf("epoch %d at offset %d is read as %+v", e.last.Number.Load(), offset, r)
 	}
@@ -28,8 +28,8 @@ func TestDeltas(t *testing.T) {
 	e.expectDelta(false)
 	e.expectDelta(true)
 
-	e.last.Reopened = []string{"out"} // which no delta holds
-	e.write(100)                      // and aborts
+	e.last.Sinks.Reopened = []string{"out"} // which no delta holds
+	e.write(100)                            // and aborts
 	e.expectDelta(false)
 	e.expectDelta(true)
 

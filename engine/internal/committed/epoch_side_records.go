@@ -23,6 +23,11 @@ const sidePrefix = markKind + "///"
 // sideRecords holds side records by key. Among changes, nil is a delete.
 type sideRecords map[string][]byte
 
+// sideStore holds the committed side records, and the changes that the next epoch writes.
+type sideStore struct{ committed, changed sideRecords }
+
+func newSideStore() sideStore { return sideStore{sideRecords{}, sideRecords{}} }
+
 // decodeSide decodes a side record, and reports whether the value exists and is valid.
 func decodeSide(value []byte, into any) bool {
 	return value != nil && json.Unmarshal(value, into) == nil
@@ -39,25 +44,25 @@ func encodeSide(v any) []byte {
 	return value
 }
 
-// loadSideRecords loads the committed side records. Where the recovery scan has changed a record, the next epoch writes
+// load loads the committed side records. Where the recovery scan has changed a record, the next epoch writes
 // the change.
-func (c *Epoch) loadSideRecords(log *Recorded) {
-	c.side, c.newSide = merged(log.side, log.committedSide), sideRecords{}
+func (ss *sideStore) load(log *Recorded) {
+	ss.committed, ss.changed = merged(log.side, log.committedSide), sideRecords{}
 	for key, was := range log.committedSide {
 		if !bytes.Equal(was, log.side[key]) {
-			c.newSide[key] = log.side[key]
+			ss.changed[key] = log.side[key]
 		}
 	}
 }
 
-// sideRecord reads a side record as the next epoch has it, and reports whether there is one.
-func (c *Epoch) sideRecord(key string, into any) bool { return decodeSide(c.sideValue(key), into) }
+// read reads a side record as the next epoch has it, and reports whether there is one.
+func (ss *sideStore) read(key string, into any) bool { return decodeSide(ss.value(key), into) }
 
-func (c *Epoch) sideValue(key string) []byte {
-	if value, changed := c.newSide[key]; changed {
+func (ss *sideStore) value(key string) []byte {
+	if value, changed := ss.changed[key]; changed {
 		return value
 	}
-	return c.side[key]
+	return ss.committed[key]
 }
 
 // sideRecord reads a side record as the recovery scan has it, and reports whether the record exists.
@@ -74,40 +79,40 @@ func (l *Recorded) changeSideRecord(key string, value []byte) {
 	l.side[key] = value
 }
 
-// sideKeys returns the sorted keys of the next epoch's side records that have a prefix.
-func (c *Epoch) sideKeys(prefix string) []string {
-	all := merged(c.side, c.newSide)
+// keys returns the sorted keys of the next epoch's side records that have a prefix.
+func (ss *sideStore) keys(prefix string) []string {
+	all := merged(ss.committed, ss.changed)
 	maps.DeleteFunc(all, func(key string, value []byte) bool { return value == nil || !strings.HasPrefix(key, prefix) })
 	return slices.Sorted(maps.Keys(all))
 }
 
-// sideKeysOf returns the keys of the side records that belong to the operator with a stable name.
-func (c *Epoch) sideKeysOf(as string) []string {
-	return slices.DeleteFunc(c.sideKeys(""), func(key string) bool {
+// keysOf returns the keys of the side records that belong to the operator with a stable name.
+func (ss *sideStore) keysOf(as string) []string {
+	return slices.DeleteFunc(ss.keys(""), func(key string) bool {
 		kind, rest, _ := strings.Cut(key, "/")
 		owner, _, _ := strings.Cut(rest, "/")
 		return owner == "" || owner != as || kind == indexKind
 	})
 }
 
-// setSideRecord makes the next epoch write a side record, unless it is unchanged. A nil v deletes it.
-func (c *Epoch) setSideRecord(key string, v any) {
-	if value := encodeSide(v); bytes.Equal(value, c.side[key]) {
-		delete(c.newSide, key)
+// set makes the next epoch write a side record, unless it is unchanged. A nil v deletes it.
+func (ss *sideStore) set(key string, v any) {
+	if value := encodeSide(v); bytes.Equal(value, ss.committed[key]) {
+		delete(ss.changed, key)
 	} else {
-		c.newSide[key] = value
+		ss.changed[key] = value
 	}
 }
 
-// setSideRecord is like Epoch.setSideRecord, but the change is discarded if the epoch aborts.
+// setSideRecord is like sideStore.set, but the change is discarded if the epoch aborts.
 func (o *Outcome) setSideRecord(key string, v any) {
-	if value := encodeSide(v); !bytes.Equal(value, o.last.side[key]) {
+	if value := encodeSide(v); !bytes.Equal(value, o.last.side.committed[key]) {
 		o.side[key] = value
 	}
 }
 
 func (o *Outcome) writeSideRecords() error {
-	maps.Copy(o.side, o.last.newSide)
+	maps.Copy(o.side, o.last.side.changed)
 	for key, value := range o.side {
 		if err := o.appendRecord(sidePrefix+key, value); err != nil {
 			return err
@@ -116,15 +121,25 @@ func (o *Outcome) writeSideRecords() error {
 	return nil
 }
 
-func (c *Epoch) advanceSideRecords(o *Outcome) {
-	for key, value := range o.side {
+func (ss *sideStore) advance(written sideRecords) {
+	for key, value := range written {
 		if value == nil {
-			delete(c.side, key)
+			delete(ss.committed, key)
 		} else {
-			c.side[key] = value
+			ss.committed[key] = value
 		}
-		if bytes.Equal(c.newSide[key], value) {
-			delete(c.newSide, key)
+		if bytes.Equal(ss.changed[key], value) {
+			delete(ss.changed, key)
+		}
+	}
+}
+
+// rename moves the side records of operators to their new stable names.
+func (ss *sideStore) rename(to renames) {
+	for as, now := range to {
+		for _, key := range ss.keysOf(as) {
+			ss.changed[strings.Replace(key, "/"+as, "/"+now, 1)] = ss.value(key)
+			ss.set(key, nil)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package committed
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -10,12 +11,78 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// stableName is the name under which a node's state, positions and handles are stored. It is the node's original name and
-// survives renames. An operator gets a new stable name when its state is replaced; see Switch.
+// Names gives each stateful node its stable name, under which the node's state, positions and handles are stored. A stable
+// name is the node's original name, and survives renames.
 //
 // Looking up `was` or the current name would lose state when a node is renamed twice, two nodes swap names, or `was` is
-// removed. So every epoch records the names, and `was` takes effect only in the first epoch of the pipeline file that
-// declares it.
+// removed. So every epoch records the names, and the next take-over derives its names from that record.
+//
+//  1. No two nodes of one kind have the same stable name.
+//  2. `was` takes effect only in the first epoch of the pipeline file that declares it.
+//  3. No operator has a name in Dropped after a load, since the changelog may still hold other state under that name.
+//  4. Between two loads, only a [Switch] changes a name.
+type Names struct {
+	plan   *plan.Plan
+	loaded *Record
+
+	StableNames          // as the next epoch records them; replaced, never changed, since a backfill shares them
+	Dropped     []string // the stable names of unused state that the changelog may still have
+}
+
+// load names the nodes after an epoch, and reports whether the name of any operator has changed. It keeps the names that
+// the caller has added to Dropped.
+func (ns *Names) load(last *Record) (moved bool, err error) {
+	for _, as := range last.Dropped {
+		if !slices.Contains(ns.Dropped, as) {
+			ns.Dropped = append(ns.Dropped, as)
+		}
+	}
+	names, err := NameNodes(ns.plan.Graph, last.Names, ns.Dropped)
+	if err != nil {
+		return false, err
+	}
+	for _, f := range ns.plan.Stages {
+		moved = moved || ns.Of(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
+	}
+	ns.StableNames = names
+	return moved, nil
+}
+
+// differFrom reports whether the next epoch records other names than the last.
+func (ns *Names) differFrom(last *Record) bool {
+	return !maps.EqualFunc(ns.StableNames, last.Names, maps.Equal) || len(ns.Dropped) > len(last.Dropped) || len(ns.RemovedIntakes(last)) > 0
+}
+
+// Of returns the name under which a node's state and positions are stored. Before Load has run, it returns the
+// node's `was`, or else its name.
+func (ns *Names) Of(n *dsl.Node) string {
+	return cmp.Or(ns.StableNames[n.Kind.String()][n.Name].As, n.Was, n.Name)
+}
+
+// rename gives operators their new stable names, and drops the old names.
+func (ns *Names) rename(to renames) {
+	ns.Dropped = slices.Concat(ns.Dropped, slices.Sorted(maps.Keys(to)))
+	operators := maps.Clone(ns.StableNames[dsl.Operator.String()])
+	for node, name := range operators {
+		operators[node] = stableName{to.of(name.As), name.Was, name.Part}
+	}
+	ns.StableNames = merged(ns.StableNames, StableNames{dsl.Operator.String(): operators})
+}
+
+// ownTarget begins the TargetID of a sink whose target is known only by the sink's name.
+const ownTarget = "sink "
+
+// TargetID identifies what a sink writes to, so that a renamed sink keeps its rows and a sink with
+// another target starts empty.
+func (ns *Names) TargetID(sink *dsl.Node) string {
+	id := digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", sink.Verb, plan.Target(sink)) })
+	if plan.Target(sink) == "" || ns.plan.SharesTarget(sink) {
+		return ownTarget + ns.Of(sink) + " " + id
+	}
+	return id
+}
+
+// stableName is the record of one node's name.
 type stableName struct {
 	As   string `json:"as"`
 	Was  string `json:"was,omitempty"`  // `was` in the pipeline file

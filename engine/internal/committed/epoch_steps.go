@@ -29,14 +29,9 @@ func Settings(n *dsl.Node) string {
 // AddSteps records what the epoch leaves to do: the steps of operators, or the rest of an end-of-input flush. Without
 // this call, the epoch repeats what the last epoch has recorded.
 func (o *Outcome) AddSteps(operators map[*dsl.Node]Unfinished, endFlush bool) {
-	o.Unfinished, o.EndFlush = map[string]Unfinished{}, endFlush
+	o.operators.Unfinished, o.operators.EndFlush = map[string]Unfinished{}, endFlush
 	for n, u := range operators {
 		u.Settings = Settings(n)
-		o.Unfinished[o.last.StableName(n)] = u
+		o.operators.Unfinished[o.last.Names.Of(n)] = u
 	}
-}
-
-// loadSteps restores what the last epoch has left to do, without the operators whose state is dropped.
-func (c *Epoch) loadSteps(log *Recorded) {
-	c.Unfinished, c.EndFlush = owned(log.Epoch.Unfinished, c.Names, dsl.Operator), log.Epoch.EndFlush && c.plan.Graph.Bounded()
 }

@@ -27,12 +27,12 @@ func (u *UID) UnmarshalText(text []byte) error {
 func (c *Epoch) UIDs() map[*dsl.Node]connectors.UID {
 	uids := map[*dsl.Node]connectors.UID{}
 	for _, f := range c.plan.Sources {
-		if uid, ok := c.sourceUIDs[c.StableName(f.Head)]; ok {
+		if uid, ok := c.Positions.uids[c.Names.Of(f.Head)]; ok {
 			uids[f.Head] = connectors.UID(uid)
 		}
 	}
 	for _, n := range c.plan.Outboxes() {
-		if box, ok := c.Outboxes[c.StableName(n)]; ok && !c.mustCommit { // otherwise the outbox's UID may not be committed yet
+		if box, ok := c.Sinks.Outboxes[c.Names.Of(n)]; ok && !c.mustCommit { // otherwise the outbox's UID may not be committed yet
 			uids[n] = connectors.UID(box.UID)
 		}
 	}
@@ -43,9 +43,9 @@ func (c *Epoch) UIDs() map[*dsl.Node]connectors.UID {
 // recorded after the source is removed.
 func (o *Outcome) AddUIDs(nodes []*dsl.Node) {
 	for _, n := range nodes {
-		as := o.last.StableName(n)
-		if _, has := o.sourceUIDs[as]; !has && n.Kind == dsl.Source {
-			o.sourceUIDs = merged(o.sourceUIDs, map[string]UID{as: UID(connectors.NewUID())})
+		as := o.last.Names.Of(n)
+		if _, has := o.positions.uids[as]; !has && n.Kind == dsl.Source {
+			o.positions.uids = merged(o.positions.uids, map[string]UID{as: UID(connectors.NewUID())})
 		}
 	}
 }

@@ -2,11 +2,20 @@ package committed
 
 import (
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// A node is stale if it differs from what a fresh start would have built, and neither the pipeline file nor its state
-// shows that any longer. So the epoch that learns of the difference records a verdict, which later epochs repeat until
-// the node is rebuilt or removed. For sources and sinks, see epoch_verdicts_connectors.go.
+// VerdictRecords holds the verdicts on nodes. A node is stale if it differs from what a fresh start would have built, and
+// neither the pipeline file nor its state shows that any longer. So the epoch that learns of the difference records a
+// verdict, which later epochs repeat until the node is rebuilt or removed. For sources and sinks, see
+// epoch_verdicts_connectors.go.
+type VerdictRecords struct {
+	plan  *plan.Plan
+	names *Names
+
+	stale              Verdicts           // the verdicts in the epoch's own record
+	committed, changed map[string]Verdict // the verdicts with records of their own, by key; the next epoch writes changed
+}
 
 // Verdict is what is wrong with a stale node.
 type Verdict struct {
@@ -19,37 +28,45 @@ type Verdict struct {
 // Verdicts holds the verdicts on stale nodes, by dsl.Kind string and then by stable name.
 type Verdicts map[string]map[string]Verdict
 
-// Verdict returns the verdict on a node, if it is stale.
-func (c *Epoch) Verdict(n *dsl.Node) (v Verdict, stale bool) {
-	v, stale = c.stale[n.Kind.String()][c.StableName(n)]
+// Of returns the verdict on a node, if it is stale.
+func (vr *VerdictRecords) Of(n *dsl.Node) (v Verdict, stale bool) {
+	v, stale = vr.stale[n.Kind.String()][vr.names.Of(n)]
 	return v, stale
 }
 
-// MarkStale makes the next epoch record a verdict on a node.
-func (c *Epoch) MarkStale(n *dsl.Node, v Verdict) {
+func (vr *VerdictRecords) markStale(n *dsl.Node, v Verdict) {
 	kind := n.Kind.String()
-	if c.stale[kind] == nil {
-		c.stale[kind] = map[string]Verdict{}
+	if vr.stale[kind] == nil {
+		vr.stale[kind] = map[string]Verdict{}
 	}
-	c.stale[kind][c.StableName(n)], c.mustCommit = v, true
+	vr.stale[kind][vr.names.Of(n)] = v
 }
 
-func (c *Epoch) clearVerdict(n *dsl.Node) {
+func (vr *VerdictRecords) clear(n *dsl.Node) {
 	kind := n.Kind.String()
-	delete(c.stale[kind], c.StableName(n))
-	if len(c.stale[kind]) == 0 {
-		delete(c.stale, kind)
+	delete(vr.stale[kind], vr.names.Of(n))
+	if len(vr.stale[kind]) == 0 {
+		delete(vr.stale, kind)
 	}
 }
 
-// loadVerdicts restores the verdicts on the nodes that still exist.
-func (c *Epoch) loadVerdicts(log *Recorded) {
-	c.stale = Verdicts{}
-	c.verdicts = log.verdicts
-	c.newVerdicts = nil
+// load restores the verdicts on the nodes that still exist.
+func (vr *VerdictRecords) load(log *Recorded) {
+	vr.stale = Verdicts{}
+	vr.committed = log.verdicts
+	vr.changed = nil
 	for _, kind := range []dsl.Kind{dsl.Source, dsl.Operator, dsl.Sink} {
-		if kept := owned(log.Epoch.Stale[kind.String()], c.Names, kind); len(kept) > 0 {
-			c.stale[kind.String()] = kept
+		if kept := owned(log.Epoch.Stale[kind.String()], vr.names.StableNames, kind); len(kept) > 0 {
+			vr.stale[kind.String()] = kept
 		}
+	}
+}
+
+func (vr *VerdictRecords) rename(to renames) {
+	if stale := vr.stale[dsl.Operator.String()]; stale != nil {
+		vr.stale[dsl.Operator.String()] = renamed(to, stale)
+	}
+	for as, now := range to {
+		vr.set(operatorVerdictKey(now), vr.at(operatorVerdictKey(as)))
 	}
 }

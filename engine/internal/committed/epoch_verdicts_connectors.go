@@ -11,57 +11,57 @@ import (
 
 const verdictKind = "stale"
 
-func (c *Epoch) verdictKey(n *dsl.Node) string {
-	return verdictKind + "/" + n.Kind.String() + "/" + c.StableName(n)
+func (vr *VerdictRecords) key(n *dsl.Node) string {
+	return verdictKind + "/" + n.Kind.String() + "/" + vr.names.Of(n)
 }
 
 func operatorVerdictKey(as string) string {
 	return verdictKind + "/" + dsl.Operator.String() + "/" + as
 }
 
-// verdict returns the verdict under a key as the next epoch records it.
-func (c *Epoch) verdict(key string) Verdict {
-	if v, changed := c.newVerdicts[key]; changed {
+// at returns the verdict under a key as the next epoch records it.
+func (vr *VerdictRecords) at(key string) Verdict {
+	if v, changed := vr.changed[key]; changed {
 		return v
 	}
-	return c.verdicts[key]
+	return vr.committed[key]
 }
 
-func (c *Epoch) setVerdict(key string, v Verdict) {
-	if v != c.verdict(key) {
-		c.newVerdicts = merged(c.newVerdicts, map[string]Verdict{key: v})
+func (vr *VerdictRecords) set(key string, v Verdict) {
+	if v != vr.at(key) {
+		vr.changed = merged(vr.changed, map[string]Verdict{key: v})
 	}
 }
 
-// OutsideVerdict returns the verdict on a source or sink as the next epoch records it.
-func (c *Epoch) OutsideVerdict(n *dsl.Node) connectors.Verdict {
-	v := c.verdict(c.verdictKey(n))
+// Outside returns the verdict on a source or sink as the next epoch records it.
+func (vr *VerdictRecords) Outside(n *dsl.Node) connectors.Verdict {
+	v := vr.at(vr.key(n))
 	return connectors.Verdict{Reason: v.Reason, Broken: v.Broken, Shared: v.Shared}
 }
 
-// SetOutsideVerdict makes the next epoch record a verdict on a source or sink. The zero verdict clears it.
-func (c *Epoch) SetOutsideVerdict(n *dsl.Node, v connectors.Verdict) {
-	if v != c.OutsideVerdict(n) {
-		c.setVerdict(c.verdictKey(n), c.recordOf(v))
+// SetOutside makes the next epoch record a verdict on a source or sink. The zero verdict clears it.
+func (vr *VerdictRecords) SetOutside(n *dsl.Node, v connectors.Verdict) {
+	if v != vr.Outside(n) {
+		vr.set(vr.key(n), vr.recordOf(v))
 	}
 }
 
-// HasNewVerdicts reports whether a call of SetOutsideVerdict waits for its commit.
-func (c *Epoch) HasNewVerdicts() bool { return len(c.newVerdicts) > 0 }
+// HasNew reports whether a call of SetOutside waits for its commit.
+func (vr *VerdictRecords) HasNew() bool { return len(vr.changed) > 0 }
 
-// WriteOutsideVerdict adds a verdict on a source or sink to a transaction that commits no epoch. If that transaction
+// WriteOutside adds a verdict on a source or sink to a transaction that commits no epoch. If that transaction
 // fails, the Epoch must be loaded again.
-func (c *Epoch) WriteOutsideVerdict(w Writer, n *dsl.Node, v connectors.Verdict) error {
-	c.verdicts[c.verdictKey(n)] = c.recordOf(v)
-	return c.write(w, c.verdictKey(n), c.recordOf(v))
+func (vr *VerdictRecords) WriteOutside(w Writer, n *dsl.Node, v connectors.Verdict) error {
+	vr.committed[vr.key(n)] = vr.recordOf(v)
+	return writeTo(w, splitsPartition(vr.plan), vr.key(n), vr.recordOf(v))
 }
 
-func (c *Epoch) recordOf(v connectors.Verdict) Verdict {
-	return Verdict{Reason: c.plan.Graph.Hide(v.Reason), Broken: v.Broken, Shared: v.Shared}
+func (vr *VerdictRecords) recordOf(v connectors.Verdict) Verdict {
+	return Verdict{Reason: vr.plan.Graph.Hide(v.Reason), Broken: v.Broken, Shared: v.Shared}
 }
 
 func (o *Outcome) addVerdicts() error {
-	o.verdicts = o.last.newVerdicts
+	o.verdicts = o.last.Verdicts.changed
 	for key, v := range o.verdicts {
 		if err := o.last.write(o.w, key, v); err != nil {
 			return err
@@ -70,8 +70,8 @@ func (o *Outcome) addVerdicts() error {
 	return nil
 }
 
-func (c *Epoch) advanceVerdicts(o *Outcome) {
-	if len(o.verdicts) > 0 {
-		c.verdicts, c.newVerdicts = merged(c.verdicts, o.verdicts), nil
+func (vr *VerdictRecords) advance(written map[string]Verdict) {
+	if len(written) > 0 {
+		vr.committed, vr.changed = merged(vr.committed, written), nil
 	}
 }

@@ -7,5 +7,5 @@ import (
 
 // FingerprintsOf returns the fingerprints that a pipeline's first epoch records.
 func FingerprintsOf(g *dsl.Graph) *Fingerprints {
-	return NewEpoch(plan.New(g)).presentFingerprints(&Recorded{})
+	return NewEpoch(plan.New(g)).Fingerprints.present(&Recorded{})
 }

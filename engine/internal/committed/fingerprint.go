@@ -2,9 +2,6 @@ package committed
 
 import (
 	"cmp"
-	"context"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -15,17 +12,42 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/kafka/client"
-	"github.com/millrace/millrace/internal/kafka/restoredtopic"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )
 
+// Fingerprinter hashes the pipeline file, and compares the hashes with the last epoch's. It finds which state and which
+// targets an edit affects; package upgrade decides what to do about them.
+//
 // An edit to a stream applies only to later rows. An edit downstream of a table applies to all of the table's rows, since
 // each row may be retracted later, and the retraction must then match what the table's readers hold. So every epoch
 // records a fingerprint for each operator or sink that reads a table. It is a hash of the path from the operator that
 // stores the table to that reader.
+//
+//  1. A fingerprint names nodes by their stable names, so a rename changes none.
+//  2. The hashes of what a stream's state was built with are copied from epoch to epoch. Only a rebuild or a conversion
+//     replaces them, and undoing an edit does not make the state look fresh.
+//  3. A target is recorded as Refreshing from BeginRefresh until EndRefresh.
+//  4. A target that no sink writes any longer keeps an empty entry, unless only its sink's name has identified it.
+type Fingerprinter struct {
+	plan   *plan.Plan
+	names  *Names
+	loaded *Record
+
+	Next           *Fingerprints     // as the next epoch records them
+	upstreamHashes map[string]string // the UpstreamHash that each state was built with, by stable name
+}
+
+func (fp *Fingerprinter) load(log *Recorded) {
+	fp.Next = fp.present(log)
+	fp.loadUpstreamHashes(log)
+}
+
+// differFrom reports whether the next epoch records other fingerprints than the last.
+func (fp *Fingerprinter) differFrom(last *Record) bool {
+	return !fp.Next.Equal(last.Fingerprints) || fp.integersChanged(last.Fingerprints)
+}
 
 // Fingerprints is the part of an epoch record that describes what the readers of tables hold.
 type Fingerprints struct {
@@ -67,25 +89,6 @@ type Fingerprints struct {
 	Assumed []string `json:"assumed,omitempty"`
 }
 
-// TargetRecord describes the rows in a sink's target, such as a topic or a database table. It is empty if no sink writes
-// there any longer.
-type TargetRecord struct {
-	Table string `json:"table,omitempty"` // stable name of the operator that stores the table
-	Keys  string `json:"keys,omitempty"`  // a hash; while it is unchanged, the table's state has every key of the target
-	Rows  string `json:"rows,omitempty"`  // the fingerprint, or Refreshing
-	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
-	// Stream is set while the topic may hold the records of a stream that the table replaces; see sink_replaced_streams.go.
-	Stream bool `json:"stream,omitempty"`
-	// Bound tells whether the keys hold their window's "start" or "end". Earlier releases do not record it.
-	Bound string `json:"bound,omitempty"`
-	// KeyFormat names the format of a topic's keys. Earlier releases do not record it.
-	KeyFormat string `json:"key_format,omitempty"`
-}
-
-// Refreshing takes the place of TargetRecord.Rows until a refresh has written the whole table to the target. It matches
-// no fingerprint, so the refresh begins again after a crash, and after a return to the previous pipeline file.
-const Refreshing = "refreshing"
-
 // Equal reports whether o is not nil and has the same fingerprints as f. An earlier release, which records fewer fields,
 // may have written o.
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
@@ -106,20 +109,14 @@ func (f *Fingerprints) hasColumnsOf(o *Fingerprints) bool {
 	return true
 }
 
-func sameTarget(now, was TargetRecord) bool {
-	was.Bound = cmp.Or(was.Bound, now.Bound)
-	was.KeyFormat = cmp.Or(was.KeyFormat, now.KeyFormat)
-	return was == now
-}
-
-// presentFingerprints returns the fingerprints of the present graph. It keeps an empty entry for each target of the last
+// present returns the fingerprints of the present graph. It keeps an empty entry for each target of the last
 // epoch that no sink writes any longer.
-func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
+func (fp *Fingerprinter) present(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
-		Inputs: Inputs(c.plan.Graph), Holders: c.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, c.plan.Graph.IntegerQueries()...)}
+		Inputs: Inputs(fp.plan.Graph), Holders: fp.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, fp.plan.Graph.IntegerQueries()...)}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -127,10 +124,10 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	}
 	maps.Copy(f.Topics, was.Topics)
 	maps.Copy(f.Topics, log.tableTopics)
-	for _, stage := range c.plan.Stages {
-		n, as := stage.Head, c.StableName(stage.Head)
-		maps.Copy(f.Formats, c.FormatsOfState(n, last))
-		c.addPaths(f, n, last)
+	for _, stage := range fp.plan.Stages {
+		n, as := stage.Head, fp.names.Of(stage.Head)
+		maps.Copy(f.Formats, fp.FormatsOfState(n, last))
+		fp.addPaths(f, n, last)
 		if hash := was.Programs[as]; hash != "" && hash == programHash(n) {
 			f.Programs[as] = hash
 		}
@@ -141,29 +138,29 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 			f.Parts[as] = PartHash(n)
 		}
 		if n.Table != nil && !plan.ReadsOnlyTables(n) {
-			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(c.plan, n))
+			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(fp.plan, n))
 		}
 		if n.Op.Holds != nil {
 			f.Held[as] = digest(func(w io.Writer) { io.WriteString(w, HeldRows(n).Columns()) })
 		}
 		if plan.EmitsChanges(n) {
-			f.Operators[as] = digest(func(w io.Writer) { c.describePath(w, plan.PathTo(n.Inputs[0][0])) })
+			f.Operators[as] = digest(func(w io.Writer) { fp.describePath(w, plan.PathTo(n.Inputs[0][0])) })
 		}
 		if len(n.TableInputs()) == 0 {
 			continue
 		}
-		f.Operators[as] = c.OperatorFingerprint(n)
+		f.Operators[as] = fp.OfOperator(n)
 		if plan.ReadsOnlyTables(n) && last.Assumes(dsl.Operator, as, as) {
 			f.Assumed = append(f.Assumed, as)
 		}
 	}
-	for _, n := range c.plan.TableSinks() {
-		id := c.TargetID(n)
-		record := c.TargetRecord(n)
+	for _, n := range fp.plan.TableSinks() {
+		id := fp.names.TargetID(n)
+		record := fp.TargetRecord(n)
 		record.Stream = was.Targets[id].Stream
 		f.Targets[id] = record
-		f.Paths[id] = []string{c.pathBehindResults(n)}
-		if last.Assumes(dsl.Sink, c.StableName(n), id) {
+		f.Paths[id] = []string{fp.pathBehindResults(n)}
+		if last.Assumes(dsl.Sink, fp.names.Of(n), id) {
 			f.Assumed = append(f.Assumed, id)
 		}
 	}
@@ -196,27 +193,6 @@ func HeldRows(n *dsl.Node) operators.HeldRows {
 	return n.Op.Holds(wanted)
 }
 
-// tableTopicIDs returns the hex ID of each topic that a table is written to, if the cluster has topic IDs. A missing
-// topic has the ID "none". The second result is true for the topics that were restored from a backup.
-func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, map[string]bool, error) {
-	ids, restored := map[string]string{}, map[string]bool{}
-	for _, n := range l.plan.TableSinks() {
-		if n.Sink.Topic == "" {
-			continue
-		}
-		switch t, err := l.client.DescribeTopic(ctx, n.Sink.Topic); {
-		case errors.Is(err, client.ErrUnknownTopic):
-			ids[n.Sink.Topic] = "none"
-		case err != nil && !l.mayIgnore(err):
-			return nil, nil, err
-		case err == nil && t.ID != [16]byte{}:
-			ids[t.Name] = hex.EncodeToString(t.ID[:])
-			restored[t.Name] = restoredtopic.Is(t)
-		}
-	}
-	return ids, restored, nil
-}
-
 // Assumes reports whether a node existed before its fingerprint was first recorded; see Fingerprints.Assumed. The node
 // has the stable name as, and its fingerprint is recorded under id.
 func (r *Record) Assumes(kind dsl.Kind, as, id string) bool {
@@ -235,8 +211,8 @@ func (r *Record) lacksOperator(as string) bool {
 }
 
 // MayHoldOldRows reports whether an old row may have replaced a newer row in a table; see Fingerprints.Newest.
-func (c *Epoch) MayHoldOldRows(n *dsl.Node) bool {
-	return n.Op.KeepsNewest && !c.Fingerprints.Newest[c.StableName(n)]
+func (fp *Fingerprinter) MayHoldOldRows(n *dsl.Node) bool {
+	return n.Op.KeepsNewest && !fp.Next.Newest[fp.names.Of(n)]
 }
 
 // confirm records that an operator or target has been computed from the whole table.
@@ -244,20 +220,20 @@ func (f *Fingerprints) confirm(id string) {
 	f.Assumed = slices.DeleteFunc(f.Assumed, func(assumed string) bool { return assumed == id })
 }
 
-// OperatorFingerprint returns the fingerprint of a keyed operator that reads tables. Its state layout
+// OfOperator returns the fingerprint of a keyed operator that reads tables. Its state layout
 // covers its own settings, but not all of its expressions.
-func (c *Epoch) OperatorFingerprint(n *dsl.Node) string {
+func (fp *Fingerprinter) OfOperator(n *dsl.Node) string {
 	return digest(func(w io.Writer) {
 		for i, edges := range n.Inputs {
 			if slices.Contains(n.TableInputs(), edges[0].From) {
 				fmt.Fprintf(w, "input %d\n", i)
 				for _, path := range plan.PathsTo(edges...) {
-					c.describePath(w, path)
+					fp.describePath(w, path)
 				}
 			}
 		}
 		if plan.ReadsOnlyTables(n) {
-			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+			describeNotes(w, n.Op.Notes, fp.plan.Graph.Zone.String())
 		}
 	})
 }
@@ -268,99 +244,18 @@ func OwnExpressions(p *plan.Plan, n *dsl.Node) string {
 	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.Graph.Zone.String()) })
 }
 
-// TargetRecord returns the record that a table's sink has once its target is up to date.
-func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
-	return c.targetRecord(sink, func(table *dsl.Node) string { return table.Op.StateLayout })
-}
-
-func (c *Epoch) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) string) TargetRecord {
-	path := plan.PathTo(sink.Inputs[0][0])
-	r := TargetRecord{Table: c.StableName(path.Origin)}
-	if column, isEnd := sink.WindowKey(); isEnd {
-		r.Bound = "end"
-	} else if column != "" {
-		r.Bound = "start"
-	}
-	if v := sink.Config.Values["key_format"]; sink.Verb == "topic" && v.Set {
-		r.KeyFormat = v.Sub.Get("name").Text
-	} else if sink.Verb == "topic" {
-		r.KeyFormat = "text"
-	}
-	r.Rows = digest(func(w io.Writer) {
-		c.describePath(w, path)
-		describeSink(w, sink)
-	})
-	r.Keys = digest(func(w io.Writer) {
-		fmt.Fprintf(w, "%q", r.Table)
-		for _, k := range sink.Key {
-			fmt.Fprintf(w, " %d", slices.Index(sink.Table.Key, k.Text))
-		}
-		describeKeyFormat(w, sink)
-		if !path.KeepsKey() || sink.Sink.PlacedBy != "" {
-			io.WriteString(w, r.Rows)
-		} else if sink.Sink.TopicPrefix != "" { // another suffix puts a key into another topic
-			describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr })
-		}
-		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // the operator's state can be empty, and so change freely, while the target has rows
-			io.WriteString(w, layoutOf(path.Origin))
-		}
-	})
-	return r
-}
-
-// describeKeyFormat writes the format of a topic's keys, since another format changes every key. Earlier releases have
-// recorded fingerprints without the schema registry's formats, so only TargetRecord.KeyFormat covers these formats.
-func describeKeyFormat(w io.Writer, sink *dsl.Node) {
-	v := sink.Config.Values["key_format"]
-	if sink.Verb == "topic" && v.Set && !slices.Contains([]string{"avro", "protobuf", "json_schema"}, v.Sub.Get("name").Text) {
-		describeValue(w, v)
-	}
-}
-
-// pathBehindResults returns a hash of what TargetRecord.Rows covers, except the table's own columns. For a SQL query, the
-// hash leaves out the names and the order of the select list.
-func (c *Epoch) pathBehindResults(sink *dsl.Node) string {
-	_, path := plan.PathTo(sink.Inputs[0][0]).Results()
-	return digest(func(w io.Writer) {
-		if i := slices.IndexFunc(path.Edges, func(e dsl.Edge) bool { return e.From.Name == e.From.PartOf }); i > 0 {
-			c.describeSteps(w, plan.TablePath{Edges: path.Edges[:i]})
-			describeSelected(w, path.Edges[i].From)
-			path.Edges = path.Edges[i:]
-		}
-		c.describeSteps(w, path)
-		describeSink(w, sink)
-	})
-}
-
-// describeSelected writes the expressions of a query's last part.
-func describeSelected(w io.Writer, n *dsl.Node) {
-	var texts []string
-	for _, note := range n.Op.Notes {
-		_, text, _ := strings.Cut(note.Text, ": ")
-		texts = append(texts, text+" in "+note.Zone)
-	}
-	slices.Sort(texts)
-	fmt.Fprintf(w, "selects %q\n", texts)
-}
-
-func describeSink(w io.Writer, sink *dsl.Node) {
-	fmt.Fprintf(w, "format %q\n", sink.Format.Name)
-	describeConfig(w, sink.Format.Config, nil)
-	describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr || v.Type == spec.ExprMap })
-}
-
 // describePath writes what decides a path's rows. It writes no node's name except the stable name of the table.
-func (c *Epoch) describePath(w io.Writer, path plan.TablePath) {
+func (fp *Fingerprinter) describePath(w io.Writer, path plan.TablePath) {
 	if plan.Keyed(path.Origin) {
-		fmt.Fprintf(w, "table %q %q\n", c.StableName(path.Origin), path.Edges[0].Schema().Names())
+		fmt.Fprintf(w, "table %q %q\n", fp.names.Of(path.Origin), path.Edges[0].Schema().Names())
 	}
-	c.describeSteps(w, path)
+	fp.describeSteps(w, path)
 }
 
-func (c *Epoch) describeSteps(w io.Writer, path plan.TablePath) {
+func (fp *Fingerprinter) describeSteps(w io.Writer, path plan.TablePath) {
 	for i, e := range path.Edges {
 		if i > 0 && !e.From.Op.Regroups {
-			c.describeVerb(w, e.From)
+			fp.describeVerb(w, e.From)
 		}
 		if e.Port != plan.MainPort {
 			fmt.Fprintf(w, "port %q\n", e.Port)
@@ -368,10 +263,10 @@ func (c *Epoch) describeSteps(w io.Writer, path plan.TablePath) {
 	}
 }
 
-func (c *Epoch) describeVerb(w io.Writer, n *dsl.Node) {
+func (fp *Fingerprinter) describeVerb(w io.Writer, n *dsl.Node) {
 	fmt.Fprintf(w, "verb %q\n", n.Verb)
 	describeConfig(w, n.Config, nil)
-	describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+	describeNotes(w, n.Op.Notes, fp.plan.Graph.Zone.String())
 }
 
 func describeNotes(w io.Writer, notes []operators.Note, zone string) {
@@ -422,54 +317,45 @@ func digest(write func(io.Writer)) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// ownTarget begins the TargetID of a sink whose target is known only by the sink's name.
-const ownTarget = "sink "
-
-// TargetID identifies what a sink writes to, so that a renamed sink keeps its rows and a sink with
-// another target starts empty.
-func (c *Epoch) TargetID(sink *dsl.Node) string {
-	id := digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", sink.Verb, plan.Target(sink)) })
-	if plan.Target(sink) == "" || c.plan.SharesTarget(sink) {
-		return ownTarget + c.StableName(sink) + " " + id
-	}
-	return id
-}
-
-// BeginRefresh makes the next epoch record that a sink is being refreshed.
-func (c *Epoch) BeginRefresh(sink *dsl.Node, sweep bool) {
-	record := c.TargetRecord(sink)
-	record.Rows, record.Sweep = Refreshing, sweep
-	record.Stream = c.HoldsStream(sink)
-	c.Fingerprints.Targets[c.TargetID(sink)] = record
-}
-
-// EndRefresh makes the next epoch record that a sink has its whole table.
-func (c *Epoch) EndRefresh(sink *dsl.Node) {
-	id := c.TargetID(sink)
-	c.Fingerprints.Targets[id] = c.TargetRecord(sink)
-	c.Fingerprints.confirm(id)
-}
-
-// Rebuilt makes the next epoch record that an operator's state was computed by the present pipeline file.
-func (c *Epoch) Rebuilt(n *dsl.Node) {
-	as := c.StableName(n)
-	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
+// rebuilt records that an operator's state was computed by the present pipeline file.
+func (fp *Fingerprinter) rebuilt(n *dsl.Node) {
+	as := fp.names.Of(n)
+	fp.upstreamHashes[as] = UpstreamHash(fp.plan.Graph, n)
 	if hash := programHash(n); hash != "" {
-		c.Fingerprints.Programs[as] = hash
+		fp.Next.Programs[as] = hash
 	}
 	if n.Op.KeepsNewest {
-		c.Fingerprints.Newest[as] = true
+		fp.Next.Newest[as] = true
 	}
-	c.recordRebuild(n)
-	c.recordForgottenWindows(n)
-	c.clearVerdict(n)
-	c.SetOutsideVerdict(n, connectors.Verdict{})
-	if c.Fingerprints.Streams[as] != nil {
-		c.Fingerprints.Streams[as] = c.streams(n)
+	if fp.Next.Streams[as] != nil {
+		fp.Next.Streams[as] = fp.streams(n)
 	}
-	c.Fingerprints.confirm(as)
-	maps.Copy(c.Fingerprints.Formats, c.SourceFormats(n, dsl.Legacy{}))
-	if _, recorded := c.Fingerprints.Expressions[as]; recorded {
-		c.Fingerprints.Expressions[as] = OwnExpressions(c.plan, n)
+	fp.Next.confirm(as)
+	maps.Copy(fp.Next.Formats, fp.SourceFormats(n, dsl.Legacy{}))
+	if _, recorded := fp.Next.Expressions[as]; recorded {
+		fp.Next.Expressions[as] = OwnExpressions(fp.plan, n)
+	}
+}
+
+// rename follows Names.rename. It computes the fingerprints again, since the fingerprint of a table's reader covers the
+// table's stable name.
+func (fp *Fingerprinter) rename(to renames) {
+	fp.upstreamHashes = renamed(to, fp.upstreamHashes)
+	was := *fp.Next
+	was.Expressions, was.Streams = renamed(to, was.Expressions), renamed(to, was.Streams)
+	was.Programs, was.Newest = renamed(to, was.Programs), renamed(to, was.Newest)
+	was.Formats, was.Assumed = map[string]string{}, nil
+	for id, hash := range fp.Next.Formats {
+		operator, source, _ := strings.Cut(id, " ")
+		was.Formats[to.of(operator)+" "+source] = hash
+	}
+	for _, id := range fp.Next.Assumed {
+		was.Assumed = append(was.Assumed, to.of(id))
+	}
+	fp.Next = fp.present(&Recorded{Epoch: Record{Names: fp.names.StableNames, Fingerprints: &was}})
+	for _, sink := range fp.plan.TableSinks() {
+		if target := was.Targets[fp.names.TargetID(sink)]; target.Rows == Refreshing {
+			fp.BeginRefresh(sink, target.Sweep)
+		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 // CodeMayDiffer reports whether a rebuild may give a Go operator another state. Nothing shows whether the operator's code
 // has changed, so the answer is true unless this build of the program has already rebuilt it. So a --rebuild-state that
 // stays in a service's command line acts only once.
-func (c *Epoch) CodeMayDiffer(n *dsl.Node) bool {
-	return c.Fingerprints.Programs[c.StableName(n)] != programHash(n)
+func (fp *Fingerprinter) CodeMayDiffer(n *dsl.Node) bool {
+	return fp.Next.Programs[fp.names.Of(n)] != programHash(n)
 }
 
 // programHash identifies the code and the settings of a Go operator. It is "" for any other operator.

@@ -33,23 +33,23 @@ func nearestHolders(n *dsl.Node, counts func(*dsl.Node) bool) (holders []*dsl.No
 	return holders
 }
 
-func (c *Epoch) holdersKey(n *dsl.Node) string {
+func (fp *Fingerprinter) holdersKey(n *dsl.Node) string {
 	if n.Kind == dsl.Sink {
-		return "sink:" + c.StableName(n)
+		return "sink:" + fp.names.Of(n)
 	}
-	return c.StableName(n)
+	return fp.names.Of(n)
 }
 
 // presentHolders returns Fingerprints.Holders.
-func (c *Epoch) presentHolders() map[string][]string {
+func (fp *Fingerprinter) presentHolders() map[string][]string {
 	all := map[string][]string{}
-	for _, n := range c.plan.Graph.Nodes {
+	for _, n := range fp.plan.Graph.Nodes {
 		if n.Kind != dsl.Sink && !plan.Keyed(n) {
 			continue
 		}
 		for _, holder := range nearestHolders(n, isHolder) {
-			key := c.holdersKey(n)
-			all[key] = append(all[key], c.StableName(holder))
+			key := fp.holdersKey(n)
+			all[key] = append(all[key], fp.names.Of(holder))
 		}
 	}
 	return all
@@ -57,29 +57,29 @@ func (c *Epoch) presentHolders() map[string][]string {
 
 // MovedPast returns a holder that an edit has put before a keyed operator or a sink, or has taken from there, although both
 // stay and read the same source. It returns nil if there is none.
-func (c *Epoch) MovedPast(n *dsl.Node, last *Record) *dsl.Node {
-	if last.Fingerprints == nil || last.Fingerprints.Holders == nil || last.Names.Owners(n.Kind)[c.StableName(n)] == "" {
+func (fp *Fingerprinter) MovedPast(n *dsl.Node, last *Record) *dsl.Node {
+	if last.Fingerprints == nil || last.Fingerprints.Holders == nil || last.Names.Owners(n.Kind)[fp.names.Of(n)] == "" {
 		return nil
 	}
 	staying := map[string]*dsl.Node{}
-	for _, f := range c.plan.Stages {
-		if as := c.StableName(f.Head); isHolder(f.Head) && !last.lacksOperator(as) {
+	for _, f := range fp.plan.Stages {
+		if as := fp.names.Of(f.Head); isHolder(f.Head) && !last.lacksOperator(as) {
 			staying[as] = f.Head
 		}
 	}
 	var was []*dsl.Node
 	recorded, seen := last.Fingerprints.Holders, map[string]bool{}
-	for todo := slices.Clone(recorded[c.holdersKey(n)]); len(todo) > 0; todo = todo[1:] {
+	for todo := slices.Clone(recorded[fp.holdersKey(n)]); len(todo) > 0; todo = todo[1:] {
 		if as := todo[0]; staying[as] != nil {
 			was = append(was, staying[as])
 		} else if !seen[as] {
 			seen[as], todo = true, append(todo, recorded[as]...)
 		}
 	}
-	now := nearestHolders(n, func(holder *dsl.Node) bool { return staying[c.StableName(holder)] != nil })
+	now := nearestHolders(n, func(holder *dsl.Node) bool { return staying[fp.names.Of(holder)] != nil })
 	for _, holder := range slices.Concat(was, now) {
 		sameQuery := n.PartOf != "" && n.PartOf == holder.PartOf // the parts of a query have fingerprints of their own
-		if slices.Contains(was, holder) != slices.Contains(now, holder) && !sameQuery && c.keepsSourceOf(n, holder, last) {
+		if slices.Contains(was, holder) != slices.Contains(now, holder) && !sameQuery && fp.keepsSourceOf(n, holder, last) {
 			return holder
 		}
 	}
@@ -87,9 +87,9 @@ func (c *Epoch) MovedPast(n *dsl.Node, last *Record) *dsl.Node {
 }
 
 // keepsSourceOf reports whether n reads a source of a holder, and may have read it in the last epoch.
-func (c *Epoch) keepsSourceOf(n, holder *dsl.Node, last *Record) bool {
+func (fp *Fingerprinter) keepsSourceOf(n, holder *dsl.Node, last *Record) bool {
 	own := plan.SourcesOf(n)
 	return slices.ContainsFunc(plan.SourcesOf(holder), func(source *dsl.Node) bool {
-		return slices.Contains(own, source) && (n.Kind == dsl.Sink || last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)] != "")
+		return slices.Contains(own, source) && (n.Kind == dsl.Sink || last.Fingerprints.Formats[fp.names.Of(n)+" "+fp.names.Of(source)] != "")
 	})
 }

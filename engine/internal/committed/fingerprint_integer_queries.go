@@ -7,8 +7,8 @@ import (
 )
 
 // UsedIntegerRule reports whether the last epoch may have computed a query by the rule of dsl.Graph.WithIntegerQueries.
-func (c *Epoch) UsedIntegerRule(query *dsl.Node) bool {
-	was := c.loaded.Fingerprints
+func (fp *Fingerprinter) UsedIntegerRule(query *dsl.Node) bool {
+	was := fp.loaded.Fingerprints
 	if was == nil { // the pipeline has never run, or only with a release without SQL
 		return false
 	}
@@ -17,9 +17,9 @@ func (c *Epoch) UsedIntegerRule(query *dsl.Node) bool {
 
 // integersChanged reports whether the list of queries that follow the rule of dsl.Graph.WithIntegerQueries must be
 // recorded again, so that the next epoch commits even without input.
-func (c *Epoch) integersChanged(was *Fingerprints) bool {
+func (fp *Fingerprinter) integersChanged(was *Fingerprints) bool {
 	if was == nil || was.IntegerQueries == nil {
-		return slices.ContainsFunc(c.plan.Graph.Nodes, func(n *dsl.Node) bool { return n.PartOf != "" })
+		return slices.ContainsFunc(fp.plan.Graph.Nodes, func(n *dsl.Node) bool { return n.PartOf != "" })
 	}
-	return !slices.Equal(was.IntegerQueries, c.Fingerprints.IntegerQueries)
+	return !slices.Equal(was.IntegerQueries, fp.Next.IntegerQueries)
 }

@@ -20,14 +20,14 @@ import (
 const unknownStream = "unknown"
 
 // addPaths adds the finer fingerprints of a keyed operator to f.
-func (c *Epoch) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
-	as := c.StableName(n)
+func (fp *Fingerprinter) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
+	as := fp.names.Of(n)
 	if len(n.TableInputs()) > 0 {
-		f.Paths[as] = c.paths(n)
+		f.Paths[as] = fp.paths(n)
 	}
-	if columns := c.definitions(n); len(columns) > 0 {
+	if columns := fp.definitions(n); len(columns) > 0 {
 		f.Columns[as] = columns
-		nodes := c.plan.Graph.Nodes
+		nodes := fp.plan.Graph.Nodes
 		if last := slices.IndexFunc(nodes, func(part *dsl.Node) bool { return part.PartOf == n.PartOf && part.Name == n.PartOf }); last >= 0 {
 			f.Selected[as] = nodes[last].Schema.Names()
 		}
@@ -35,19 +35,19 @@ func (c *Epoch) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
 	if plan.ReadsOnlyTables(n) || !plan.MayStoreRows(n) {
 		return
 	}
-	f.Streams[as] = c.streams(n)
+	f.Streams[as] = fp.streams(n)
 	made := last.UpstreamHashes[as]
 	switch was := last.Fingerprints; {
 	case was != nil && was.Streams[as] != nil:
 		f.Streams[as] = was.Streams[as]
-	case last.Assumes(dsl.Operator, as, as) || made != "" && (made != UpstreamHash(c.plan.Graph, n) || !c.sameFormats(n, last)):
+	case last.Assumes(dsl.Operator, as, as) || made != "" && (made != UpstreamHash(fp.plan.Graph, n) || !fp.sameFormats(n, last)):
 		f.Streams[as] = slices.Repeat([]string{unknownStream}, len(n.Inputs))
 	}
 }
 
-func (c *Epoch) sameFormats(n *dsl.Node, last *Record) bool {
-	was := c.FormatsOfState(n, last)
-	for id, format := range c.SourceFormats(n, dsl.Legacy{}) {
+func (fp *Fingerprinter) sameFormats(n *dsl.Node, last *Record) bool {
+	was := fp.FormatsOfState(n, last)
+	for id, format := range fp.SourceFormats(n, dsl.Legacy{}) {
 		if was[id] != format {
 			return false
 		}
@@ -56,7 +56,7 @@ func (c *Epoch) sameFormats(n *dsl.Node, last *Record) bool {
 }
 
 // paths returns a hash of the path to each input of a table's reader, followed by a hash of the reader's own expressions.
-func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
+func (fp *Fingerprinter) paths(n *dsl.Node) (hashes []string) {
 	defines := plan.Implements[operator.Definer](n)
 	for i, edges := range n.Inputs {
 		hashes = append(hashes, digest(func(w io.Writer) {
@@ -64,11 +64,11 @@ func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
 				return
 			}
 			for _, path := range plan.PathsTo(edges...) {
-				c.describeOrigin(w, n, i, path.Origin)
+				fp.describeOrigin(w, n, i, path.Origin)
 				if plan.Keyed(path.Origin) && plan.Implements[operator.Definer](path.Origin) {
 					_, path = path.Results()
 				}
-				c.describeSteps(w, path)
+				fp.describeSteps(w, path)
 			}
 		}))
 	}
@@ -80,21 +80,21 @@ func (c *Epoch) paths(n *dsl.Node) (hashes []string) {
 			fmt.Fprintf(w, "needs %q\n", plan.Needs(n, i))
 		}
 		if plan.ReadsOnlyTables(n) {
-			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+			describeNotes(w, n.Op.Notes, fp.plan.Graph.Zone.String())
 		}
 	}))
 }
 
 // describeOrigin writes the node whose table arrives at an input of n.
-func (c *Epoch) describeOrigin(w io.Writer, n *dsl.Node, input int, origin *dsl.Node) {
-	fmt.Fprintf(w, "%s %q\n", origin.Kind, c.StableName(origin))
+func (fp *Fingerprinter) describeOrigin(w io.Writer, n *dsl.Node, input int, origin *dsl.Node) {
+	fmt.Fprintf(w, "%s %q\n", origin.Kind, fp.names.Of(origin))
 	if join, ok := plan.As[operator.Joiner](n); ok && origin.Kind == dsl.Source {
 		fmt.Fprintf(w, "by %q\n", join.TableKey(input))
 	}
 }
 
 // definitions returns a hash for each computed column of an aggregate.
-func (c *Epoch) definitions(n *dsl.Node) map[string]string {
+func (fp *Fingerprinter) definitions(n *dsl.Node) map[string]string {
 	definer, ok := operator.CallStateOf(n.Op).(operator.Definer)
 	if !ok {
 		return nil
@@ -118,12 +118,12 @@ func (c *Epoch) definitions(n *dsl.Node) map[string]string {
 
 // streams returns, for each input of n, a hash of all that decides the input's rows. The hash of a table input covers
 // nothing.
-func (c *Epoch) streams(n *dsl.Node) (hashes []string) {
+func (fp *Fingerprinter) streams(n *dsl.Node) (hashes []string) {
 	known := map[*dsl.Node]string{}
 	for _, edges := range n.Inputs {
 		hashes = append(hashes, digest(func(w io.Writer) {
 			if !slices.Contains(n.TableInputs(), edges[0].From) {
-				c.describeUpstream(w, edges, known)
+				fp.describeUpstream(w, edges, known)
 			}
 		}))
 	}
@@ -133,17 +133,17 @@ func (c *Epoch) streams(n *dsl.Node) (hashes []string) {
 // describeUpstream writes what decides the rows on some edges. It leaves out the names of operators. It also leaves out
 // where a source reads, since state keeps the rows of a former topic. known caches the hashes of the nodes that have been
 // visited.
-func (c *Epoch) describeUpstream(w io.Writer, edges []dsl.Edge, known map[*dsl.Node]string) {
+func (fp *Fingerprinter) describeUpstream(w io.Writer, edges []dsl.Edge, known map[*dsl.Node]string) {
 	for _, e := range edges {
 		if n := e.From; n != nil && known[n] == "" {
 			known[n] = digest(func(w io.Writer) {
 				if n.Kind == dsl.Source {
-					c.describeSource(w, n)
+					fp.describeSource(w, n)
 					return
 				}
-				c.describeVerb(w, n)
+				fp.describeVerb(w, n)
 				for _, edges := range n.Inputs {
-					c.describeUpstream(w, edges, known)
+					fp.describeUpstream(w, edges, known)
 				}
 			})
 		}
@@ -152,32 +152,11 @@ func (c *Epoch) describeUpstream(w io.Writer, edges []dsl.Edge, known map[*dsl.N
 	io.WriteString(w, "\n")
 }
 
-func (c *Epoch) describeSource(w io.Writer, n *dsl.Node) {
-	fmt.Fprintf(w, "source %q\n", c.StableName(n))
+func (fp *Fingerprinter) describeSource(w io.Writer, n *dsl.Node) {
+	fmt.Fprintf(w, "source %q\n", fp.names.Of(n))
 	describeFormat(w, n, dsl.Legacy{})
 	describeSchema(w, n.Schema)
 	describeRecord(w, n)
-}
-
-// RetractsOtherRows reports whether an operator of the last epoch will get retractions that do not match the rows that it
-// has received. That is so if the path from a table has changed, if a column that the operator uses has changed, or if
-// such a retraction has already stopped a run.
-func (c *Epoch) RetractsOtherRows(n *dsl.Node, last *Record) bool {
-	as, was := c.StableName(n), last.Fingerprints
-	switch {
-	case c.OutsideVerdict(n).Broken:
-		return true
-	case was == nil:
-		return last.Views[as] != "" && last.Views[as] != TableView(n)
-	case last.Names.Owners(dsl.Operator)[as] == "" || len(n.TableInputs()) == 0:
-		return false
-	}
-	for _, table := range plan.Origins(n) {
-		if c.Redefined(table, last, plan.ColumnsUsed(n, table)...) {
-			return true
-		}
-	}
-	return was.Operators[as] != c.OperatorFingerprint(n) && (!slices.Equal(was.Paths[as], c.paths(n)) || skipsFailedResults(n))
 }
 
 // skipsFailedResults reports whether a table that n reads leaves out the rows in which the expression of a column fails.
@@ -192,12 +171,12 @@ func skipsFailedResults(n *dsl.Node) bool {
 }
 
 // Redefined reports whether the last epoch computed any of the given columns of a table in another way.
-func (c *Epoch) Redefined(table *dsl.Node, last *Record, columns ...string) bool {
+func (fp *Fingerprinter) Redefined(table *dsl.Node, last *Record, columns ...string) bool {
 	if last.Fingerprints == nil || !plan.Keyed(table) {
 		return false
 	}
-	now := c.definitions(table)
-	for name, was := range last.Fingerprints.Columns[c.StableName(table)] {
+	now := fp.definitions(table)
+	for name, was := range last.Fingerprints.Columns[fp.names.Of(table)] {
 		if now[name] != was && slices.ContainsFunc(columns, func(column string) bool { return column == name || strings.HasPrefix(column, name+".") }) {
 			return true
 		}
@@ -207,38 +186,55 @@ func (c *Epoch) Redefined(table *dsl.Node, last *Record, columns ...string) bool
 
 // SamePath reports whether a table reaches an input of n by the same path as in the last epoch. The table's columns may
 // differ.
-func (c *Epoch) SamePath(n *dsl.Node, input int, last *Record) bool {
-	as, was := c.StableName(n), last.Fingerprints
+func (fp *Fingerprinter) SamePath(n *dsl.Node, input int, last *Record) bool {
+	as, was := fp.names.Of(n), last.Fingerprints
 	if was == nil {
 		return false
 	}
 	if paths := was.Paths[as]; paths != nil {
-		return input < len(paths)-1 && paths[input] == c.paths(n)[input]
+		return input < len(paths)-1 && paths[input] == fp.paths(n)[input]
 	}
-	return was.Operators[as] == c.OperatorFingerprint(n)
+	return was.Operators[as] == fp.OfOperator(n)
 }
 
 // HadWholeTable reports whether an input of a join got the changes of a source in the last epoch, with nothing in between.
-func (c *Epoch) HadWholeTable(n *dsl.Node, input int, source *dsl.Node, last *Record) bool {
-	as, was := c.StableName(n), last.Fingerprints
+func (fp *Fingerprinter) HadWholeTable(n *dsl.Node, input int, source *dsl.Node, last *Record) bool {
+	as, was := fp.names.Of(n), last.Fingerprints
 	if was == nil {
 		return false
 	}
 	if paths := was.Paths[as]; paths != nil {
-		return input < len(paths)-1 && paths[input] == digest(func(w io.Writer) { c.describeOrigin(w, n, input, source) })
+		return input < len(paths)-1 && paths[input] == digest(func(w io.Writer) { fp.describeOrigin(w, n, input, source) })
 	}
 	return was.Operators[as] == digest(func(w io.Writer) { fmt.Fprintf(w, "input %d\n", input) }) &&
-		plan.Feeding(c.plan.Graph, n.Inputs[input][0].From)[source]
+		plan.Feeding(fp.plan.Graph, n.Inputs[input][0].From)[source]
 }
 
 // SameFormat reports whether an operator's state was built from a source as it is read now.
-func (c *Epoch) SameFormat(n, source *dsl.Node, last *Record) bool {
-	return last.Fingerprints != nil && isFormatOf(source, last.Fingerprints.Formats[c.StableName(n)+" "+c.StableName(source)])
+func (fp *Fingerprinter) SameFormat(n, source *dsl.Node, last *Record) bool {
+	return last.Fingerprints != nil && isFormatOf(source, last.Fingerprints.Formats[fp.names.Of(n)+" "+fp.names.Of(source)])
 }
 
 // SameStream reports whether all rows that an operator.Lister stores of a stream input came by the path that they would
 // take now.
-func (c *Epoch) SameStream(n *dsl.Node, input int) bool {
-	was := c.Fingerprints.Streams[c.StableName(n)]
-	return input < len(was) && was[input] == c.streams(n)[input]
+func (fp *Fingerprinter) SameStream(n *dsl.Node, input int) bool {
+	was := fp.Next.Streams[fp.names.Of(n)]
+	return input < len(was) && was[input] == fp.streams(n)[input]
+}
+
+// retractsOtherRows reports whether the path from a table to an operator has changed, or a column that the operator uses.
+func (fp *Fingerprinter) retractsOtherRows(n *dsl.Node, last *Record) bool {
+	as, was := fp.names.Of(n), last.Fingerprints
+	switch {
+	case was == nil:
+		return last.Views[as] != "" && last.Views[as] != TableView(n)
+	case last.Names.Owners(dsl.Operator)[as] == "" || len(n.TableInputs()) == 0:
+		return false
+	}
+	for _, table := range plan.Origins(n) {
+		if fp.Redefined(table, last, plan.ColumnsUsed(n, table)...) {
+			return true
+		}
+	}
+	return was.Operators[as] != fp.OfOperator(n) && (!slices.Equal(was.Paths[as], fp.paths(n)) || skipsFailedResults(n))
 }

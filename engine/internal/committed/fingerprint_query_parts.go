@@ -80,21 +80,21 @@ func isOfOtherPart(n *dsl.Node, as string, last map[string]stableName) bool {
 }
 
 // StoredParts returns the identity of each part of a query in the last epoch, by the name that it had there.
-func (c *Epoch) StoredParts() map[string]string {
+func (ns *Names) StoredParts() map[string]string {
 	parts := map[string]string{}
-	for name, stored := range c.loaded.Names[dsl.Operator.String()] {
+	for name, stored := range ns.loaded.Names[dsl.Operator.String()] {
 		parts[name] = stored.Part
 	}
 	return parts
 }
 
 // IsSamePart reports whether a part has found its state by its identity, and not only by its number.
-func (c *Epoch) IsSamePart(n *dsl.Node) bool {
+func (ns *Names) IsSamePart(n *dsl.Node) bool {
 	var parts []*dsl.Node
-	for _, f := range c.plan.Stages {
+	for _, f := range ns.plan.Stages {
 		if f.Head.PartOf == n.PartOf {
 			parts = append(parts, f.Head)
 		}
 	}
-	return slices.ContainsFunc(matchParts(parts, c.loaded.Names[dsl.Operator.String()]), func(m partMatch) bool { return m.node == n })
+	return slices.ContainsFunc(matchParts(parts, ns.loaded.Names[dsl.Operator.String()]), func(m partMatch) bool { return m.node == n })
 }

@@ -51,15 +51,15 @@ func hashExpressions(operators []*dsl.Node) string {
 }
 
 // loadUpstreamHashes restores the recorded hashes. A missing one defaults to the current hash.
-func (c *Epoch) loadUpstreamHashes(log *Recorded) {
-	c.upstreamHashes = map[string]string{}
-	for _, f := range c.plan.Stages {
-		as := c.StableName(f.Head)
-		if c.upstreamHashes[as] = log.Epoch.UpstreamHashes[as]; c.upstreamHashes[as] == "" {
-			c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, f.Head)
+func (fp *Fingerprinter) loadUpstreamHashes(log *Recorded) {
+	fp.upstreamHashes = map[string]string{}
+	for _, f := range fp.plan.Stages {
+		as := fp.names.Of(f.Head)
+		if fp.upstreamHashes[as] = log.Epoch.UpstreamHashes[as]; fp.upstreamHashes[as] == "" {
+			fp.upstreamHashes[as] = UpstreamHash(fp.plan.Graph, f.Head)
 		}
-		if made, mixed := MadeWith(c.upstreamHashes[as]); !mixed && c.isEdited(f.Head, made, &log.Epoch) {
-			c.upstreamHashes[as] += mixedSuffix
+		if made, mixed := MadeWith(fp.upstreamHashes[as]); !mixed && fp.isEdited(f.Head, made, &log.Epoch) {
+			fp.upstreamHashes[as] += mixedSuffix
 		}
 	}
 }
@@ -74,13 +74,13 @@ func MadeWith(recorded string) (hash string, mixed bool) {
 }
 
 // isEdited reports whether an operator gets or treats rows in another way than when its state was built.
-func (c *Epoch) isEdited(n *dsl.Node, made string, last *Record) bool {
+func (fp *Fingerprinter) isEdited(n *dsl.Node, made string, last *Record) bool {
 	if plan.ReadsOnlyTables(n) || last.Fingerprints == nil {
 		return false
 	}
-	own := c.Fingerprints.Expressions[c.StableName(n)]
-	return made != UpstreamHash(c.plan.Graph, n) || own != "" && own != OwnExpressions(c.plan, n) && !c.LayoutChanged(n) ||
-		!maps.Equal(c.FormatsOfState(n, last), c.SourceFormats(n, dsl.Legacy{}))
+	own := fp.Next.Expressions[fp.names.Of(n)]
+	return made != UpstreamHash(fp.plan.Graph, n) || own != "" && own != OwnExpressions(fp.plan, n) && !fp.LayoutChanged(n) ||
+		!maps.Equal(fp.FormatsOfState(n, last), fp.SourceFormats(n, dsl.Legacy{}))
 }
 
 // State stays readable when a source's format or zone changes, but then mixes rows that were read in
@@ -88,16 +88,16 @@ func (c *Epoch) isEdited(n *dsl.Node, made string, last *Record) bool {
 
 // SourceFormats returns a hash of the format of each source upstream of a keyed operator, by the
 // stable names of both.
-func (c *Epoch) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
+func (fp *Fingerprinter) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 	formats := map[string]string{}
 	if plan.ReadsOnlyTables(n) { // its state follows the tables that it reads
 		return formats
 	}
-	for _, source := range plan.UpstreamOf(c.plan.Graph, []*dsl.Node{n}) {
+	for _, source := range plan.UpstreamOf(fp.plan.Graph, []*dsl.Node{n}) {
 		if source.Kind != dsl.Source {
 			continue
 		}
-		formats[c.StableName(n)+" "+c.StableName(source)] = digest(func(w io.Writer) { describeFormat(w, source, rules) })
+		formats[fp.names.Of(n)+" "+fp.names.Of(source)] = digest(func(w io.Writer) { describeFormat(w, source, rules) })
 	}
 	return formats
 }
@@ -128,14 +128,14 @@ func rowOptions(source *dsl.Node, more []string) spec.Config {
 
 // FormatsOfState returns the SourceFormats that an operator's state was built with. The second release recorded no
 // formats, and is assumed to have run the same pipeline file.
-func (c *Epoch) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
+func (fp *Fingerprinter) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
 	if last.Fingerprints == nil {
-		as := c.StableName(n)
-		return c.SourceFormats(n, dsl.Legacy{DebeziumUTC: last.Assumes(dsl.Operator, as, as)})
+		as := fp.names.Of(n)
+		return fp.SourceFormats(n, dsl.Legacy{DebeziumUTC: last.Assumes(dsl.Operator, as, as)})
 	}
-	formats := c.SourceFormats(n, dsl.Legacy{})
-	for _, source := range plan.UpstreamOf(c.plan.Graph, []*dsl.Node{n}) {
-		id := c.StableName(n) + " " + c.StableName(source)
+	formats := fp.SourceFormats(n, dsl.Legacy{})
+	for _, source := range plan.UpstreamOf(fp.plan.Graph, []*dsl.Node{n}) {
+		id := fp.names.Of(n) + " " + fp.names.Of(source)
 		if recorded := last.Fingerprints.Formats[id]; source.Kind == dsl.Source && formats[id] != "" && recorded != "" && !isFormatOf(source, recorded) {
 			formats[id] = recorded
 		}

@@ -143,9 +143,9 @@ func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
 // StartOf returns the position at which to open a split, or nil for the source's configured start. The configured start
 // applies only while the source has read nothing: a partition that is added later is read from offset 0.
 func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split string) ([]byte, error) {
-	at := last.Position(source, split)
-	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]
-	if at.Known || at.Position != nil || !isTopic || !last.hasRead(source, tp.Topic) {
+	at := last.Positions.At(source, split)
+	tp, isTopic := last.Topics.splits[SplitKey{source.Name, split}]
+	if at.Known || at.Position != nil || !isTopic || !last.Positions.hasRead(source, tp.Topic) {
 		return at.Position, nil
 	}
 	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)

@@ -61,15 +61,15 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	if f.layout.Distributed() {
 		into.Number.Store(max(last.Epoch-1, f.layout.Epoch))
 	}
-	into.Names, into.loaded = names, *last
-	into.HasLedgers = last.Ledgers
+	into.Names.StableNames, into.loaded = names, *last
+	into.Sinks.HasLedgers = last.Ledgers
 	into.Layout = f.layout
 	into.Changelog.Starts, into.Changelog.Renewed = last.Changelog.Starts, last.Changelog.Renewed
 	if err := f.loadHistory(ctx, into); err != nil {
 		return err
 	}
-	maps.Copy(into.topicIDs, last.TopicIDs)
-	return into.checkTopicID(into.plan.ChangelogTopic(), changelogID)
+	maps.Copy(into.Topics.ids, last.TopicIDs)
+	return into.Topics.checkID(into.plan.ChangelogTopic(), changelogID)
 }
 
 // loadHistory sets the history, and the last commit of each state partition. It takes that commit from the shard that

@@ -216,26 +216,3 @@ func (l *Log) ReadRetention(ctx context.Context) (time.Duration, error) {
 	}
 	return retention, err
 }
-
-// loadUnusedTopics finds the outboxes, intakes and changelog that the pipeline has had, and that its present version lacks.
-func (c *Epoch) loadUnusedTopics(last *Record) {
-	had, has := slices.Clone(last.UnusedTopics), map[string]bool{}
-	for as := range last.Outboxes {
-		had = append(had, c.plan.OutboxTopic(as))
-	}
-	for _, as := range last.Intakes {
-		had = append(had, c.plan.IntakeTopic(as))
-	}
-	for _, n := range c.plan.Outboxes() {
-		has[c.plan.OutboxTopic(c.StableName(n))] = true
-	}
-	for _, as := range c.intakeNames() {
-		has[c.plan.IntakeTopic(as)] = true
-	}
-	if len(last.Names.Owners(dsl.Operator))+len(last.Dropped) > 0 {
-		had = append(had, c.plan.ChangelogTopic())
-	}
-	has[c.plan.ChangelogTopic()] = len(c.plan.Stages) > 0
-	slices.Sort(had)
-	c.unusedTopics = slices.DeleteFunc(slices.Compact(had), func(topic string) bool { return has[topic] })
-}

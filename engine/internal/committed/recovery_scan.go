@@ -134,15 +134,15 @@ func (l *Log) scanTopics(ctx context.Context, s *RecoveryScan) (map[string]*clie
 func (l *Log) checkTopics(s *RecoveryScan, topics map[string]*client.Topic) error {
 	last, record := NewEpoch(l.plan), &s.Recorded.Epoch
 	last.Number.Store(record.Epoch)
-	last.frozen = s.Recorded.frozen
-	maps.Copy(last.topicIDs, record.TopicIDs)
+	last.Topics.frozen = s.Recorded.frozen
+	maps.Copy(last.Topics.ids, record.TopicIDs)
 	for _, need := range l.plan.Topics() {
 		var err error
 		switch t, exists := topics[need.Name]; {
 		case t != nil:
-			err = last.checkTopicID(t.Name, t.ID)
+			err = last.Topics.checkID(t.Name, t.ID)
 		case !exists && need.Reads && record.TopicIDs[need.Name] != "":
-			err = last.recreatedError(need.Name, "was deleted since epoch %d of pipeline %s, which used it", record.Epoch, l.plan.Graph.Name)
+			err = last.Topics.recreatedError(need.Name, "was deleted since epoch %d of pipeline %s, which used it", record.Epoch, l.plan.Graph.Name)
 		}
 		if err != nil {
 			return err
@@ -152,7 +152,7 @@ func (l *Log) checkTopics(s *RecoveryScan, topics map[string]*client.Topic) erro
 		return fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %[2]d", wanted, len(t.Partitions))
 	}
 	for _, o := range s.offsets {
-		if err := last.CheckSplitsTopic(l.committedEpoch(o)); err != nil {
+		if err := last.Topics.CheckSplitsTopic(l.committedEpoch(o)); err != nil {
 			return err
 		}
 	}

@@ -3,18 +3,14 @@ package committed
 import (
 	"bytes"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/client"
-	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/internal/query/outputs"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // A chain rewind takes back a pipeline together with the pipelines that read its topics. The records that the writer will
@@ -28,10 +24,6 @@ const (
 
 // RewoundOutputsKey is the key of the RewoundOutputs in the splits topic.
 const RewoundOutputsKey = sidePrefix + rewoundOutputsKey
-
-// earlierOutputsKey names the side record that lists the sinks' topics which had records before the pipeline's first
-// epoch.
-const earlierOutputsKey = "earlier-outputs"
 
 // ChainRewind describes the records of one topic that a rewind of its writer and its readers has outdated. The writer
 // commits the ChainRewind first, and then each reader commits it. So a reader that lacks a ChainRewind of its writer has
@@ -68,14 +60,14 @@ func (r ChainRewind) HasRecords(ctx context.Context, c *client.Client) (bool, er
 }
 
 // RewoundOutputs returns the rewinds of the topics that the pipeline writes.
-func (c *Epoch) RewoundOutputs() (all []ChainRewind) {
-	c.sideRecord(rewoundOutputsKey, &all)
+func (rw *Rewinds) RewoundOutputs() (all []ChainRewind) {
+	rw.side.read(rewoundOutputsKey, &all)
 	return all
 }
 
-// RewindStamp returns the Stamp of the last of the RewoundOutputs that concerns a sink, or 0.
-func (c *Epoch) RewindStamp(sink *dsl.Node) int64 {
-	for _, r := range slices.Backward(c.RewoundOutputs()) {
+// Stamp returns the Stamp of the last of the RewoundOutputs that concerns a sink, or 0.
+func (rw *Rewinds) Stamp(sink *dsl.Node) int64 {
+	for _, r := range slices.Backward(rw.RewoundOutputs()) {
 		if plan.WritesTopic(sink, r.Topic) {
 			return r.Stamp
 		}
@@ -84,88 +76,58 @@ func (c *Epoch) RewindStamp(sink *dsl.Node) int64 {
 }
 
 // Outdates returns the sorted topics of the RewoundOutputs. It decodes them only after a change, since every epoch asks.
-func (c *Epoch) Outdates() []string {
-	if value := c.sideValue(rewoundOutputsKey); !bytes.Equal(value, c.outdated.value) {
+func (rw *Rewinds) Outdates() []string {
+	if value := rw.side.value(rewoundOutputsKey); !bytes.Equal(value, rw.outdated.value) {
 		var topics []string
-		for _, r := range c.RewoundOutputs() {
+		for _, r := range rw.RewoundOutputs() {
 			topics = append(topics, r.Topic)
 		}
 		slices.Sort(topics)
-		c.outdated = outdatedTopics{value, slices.Compact(topics)}
+		rw.outdated = outdatedTopics{value, slices.Compact(topics)}
 	}
-	return c.outdated.topics
+	return rw.outdated.topics
 }
 
-// outdatedTopics caches the result of Epoch.Outdates, with the side record that it was decoded from.
+// outdatedTopics caches the result of Rewinds.Outdates, with the side record that it was decoded from.
 type outdatedTopics struct {
 	value  []byte
 	topics []string
 }
 
 // RewoundInputs returns the rewinds whose outdated records the pipeline skips.
-func (c *Epoch) RewoundInputs() (all []ChainRewind) {
-	c.sideRecord(rewoundInputsKey, &all)
+func (rw *Rewinds) RewoundInputs() (all []ChainRewind) {
+	rw.side.read(rewoundInputsKey, &all)
 	return all
 }
 
 // Outdated returns the records that the pipeline skips, by topic.
-func (c *Epoch) Outdated() map[string][]connector.Outdated {
+func (rw *Rewinds) Outdated() map[string][]connector.Outdated {
 	records := map[string][]connector.Outdated{}
-	for _, r := range c.RewoundInputs() {
+	for _, r := range rw.RewoundInputs() {
 		records[r.Topic] = append(records[r.Topic], r.Records...)
 	}
 	return records
 }
 
-// NewTopics returns the sources' topics in which the last epoch has no offsets.
-func (c *Epoch) NewTopics() (topics []string) {
-	read := map[string]bool{}
-	for partition := range c.loaded.Offsets {
-		topic, _ := topicname.CutPartition(partition)
-		read[topic] = true
-	}
-	for _, f := range c.plan.Sources {
-		topics = append(topics, among(connector.LogTopics(f.Head.Source), c.selected)...)
-	}
-	return slices.DeleteFunc(topics, func(topic string) bool { return read[topic] })
-}
-
-// SkipOutdated makes the pipeline skip the records that some rewinds have outdated in its NewTopics, and makes the next
+// SkipOutdated makes the pipeline skip the records that some rewinds have outdated in Topics.Added, and makes the next
 // epoch record that. It leaves out a rewind whose records an earlier pipeline file or release has begun to read, since a
 // replay must find the same rows. The pipeline then waits at the first record that is written again.
-func (c *Epoch) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
-	all := c.RewoundInputs()
+func (rw *Rewinds) SkipOutdated(s *RecoveryScan, rewinds []ChainRewind) {
+	all := rw.RewoundInputs()
 	for _, r := range rewinds {
 		if !slices.ContainsFunc(all, func(had ChainRewind) bool { return had.ID == r.ID }) && !s.hasReached(r) {
 			all = append(all, r)
-			c.setSideRecord(rewoundInputsKey, all)
+			rw.side.set(rewoundInputsKey, all)
 		}
 	}
 }
 
 // Skips returns a function that reports whether the pipeline skips the records that a rewind has outdated in a topic,
 // given the rewind's stamp. The function is safe for concurrent use.
-func (c *Epoch) Skips() func(topic string, stamp int64) bool {
-	all := c.RewoundInputs()
+func (rw *Rewinds) Skips() func(topic string, stamp int64) bool {
+	all := rw.RewoundInputs()
 	return func(topic string, stamp int64) bool {
 		return slices.ContainsFunc(all, func(r ChainRewind) bool { return r.Topic == topic && r.Stamp == stamp })
-	}
-}
-
-// BeganBefore returns a function that reports whether the pipeline began to read any partition before the end of a
-// rewind's outdated records. The function is safe for concurrent use.
-func (c *Epoch) BeganBefore() func(ChainRewind) bool {
-	origins := maps.Clone(c.origins)
-	return func(r ChainRewind) bool {
-		for _, records := range r.Records {
-			for i, until := range records.Until {
-				tp := client.TopicPartition{Topic: r.Topic, Partition: int32(i)}
-				if max(records.From[i], origins[tp.String()].First) < until {
-					return true
-				}
-			}
-		}
-		return false
 	}
 }
 
@@ -182,35 +144,10 @@ func (s *RecoveryScan) hasReached(r ChainRewind) bool {
 	return false
 }
 
-// RecordEarlierOutputs makes the first epoch record which of the sinks' topics already have records. ends holds the end
-// offsets of each topic.
-func (c *Epoch) RecordEarlierOutputs(ends map[string][]int64) {
-	var topics []string
-	for _, topic := range slices.Sorted(maps.Keys(ends)) {
-		if slices.ContainsFunc(ends[topic], func(end int64) bool { return end > 0 }) {
-			topics = append(topics, topic)
-		}
-	}
-	if topics != nil {
-		c.setSideRecord(earlierOutputsKey, topics)
-	}
-}
-
-// EarlierOutputs returns the topics of RecordEarlierOutputs. Their first records can come from a deleted pipeline
-// with the same name, and so with the same producer IDs.
-func (c *Epoch) EarlierOutputs() (topics []string) {
-	c.sideRecord(earlierOutputsKey, &topics)
-	return topics
-}
-
 // EndChainRewind makes the next epoch record the RewoundInputs and RewoundOutputs. It also resets the committed
 // watermarks of the sinks. Otherwise a reader would follow these watermarks past the rows that are written again.
-func (c *Epoch) EndChainRewind(inputs, outputs []ChainRewind) {
-	c.setSideRecord(rewoundInputsKey, inputs)
-	c.setSideRecord(rewoundOutputsKey, outputs)
-	lowered := map[sinkwatermark.Target]int64{}
-	for target := range c.SinkWatermarks {
-		lowered[target] = columnar.MinTime
-	}
-	c.SinkWatermarks = lowered
+func (rw *Rewinds) EndChainRewind(inputs, outputs []ChainRewind) {
+	rw.side.set(rewoundInputsKey, inputs)
+	rw.side.set(rewoundOutputsKey, outputs)
+	rw.sinks.resetWatermarks()
 }

@@ -33,11 +33,11 @@ type Compaction struct {
 
 // KeepCompactions makes the next epoch record the gaps that a rewind has found, by partition. They replace the gaps of
 // earlier rewinds.
-func (c *Epoch) KeepCompactions(all map[string]Compaction) { c.compactions = all }
+func (rw *Rewinds) KeepCompactions(all map[string]Compaction) { rw.compactions = all }
 
 // CompactionAhead returns the recorded gap of a partition if position is still before the gap's Until, and otherwise nil.
-func (c *Epoch) CompactionAhead(tp client.TopicPartition, position int64) *Compaction {
-	if found := c.compactions[tp.String()]; position < found.Until {
+func (rw *Rewinds) CompactionAhead(tp client.TopicPartition, position int64) *Compaction {
+	if found := rw.compactions[tp.String()]; position < found.Until {
 		return &found
 	}
 	return nil

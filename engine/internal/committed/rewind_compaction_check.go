@@ -36,27 +36,27 @@ func rewoundKey(tp client.TopicPartition) string { return rewoundPrefix + tp.Str
 
 // ExpectComplete makes the next epoch record that a rewind has found only these holes before the offset until.
 // If the workers have not caught up with an earlier rewind, the rest of its range is still expected.
-func (c *Epoch) ExpectComplete(tp client.TopicPartition, holes Holes, until int64) {
-	r := rewoundRange{TopicID: c.topicIDs[tp.Topic], From: holes.End, Until: until, Uncompacted: !holes.Possible}
+func (rw *Rewinds) ExpectComplete(tp client.TopicPartition, holes Holes, until int64) {
+	r := rewoundRange{TopicID: rw.topics.ids[tp.Topic], From: holes.End, Until: until, Uncompacted: !holes.Possible}
 	var earlier rewoundRange
-	if c.sideRecord(rewoundKey(tp), &earlier) && earlier.TopicID == r.TopicID {
+	if rw.side.read(rewoundKey(tp), &earlier) && earlier.TopicID == r.TopicID {
 		r.From, r.Until = max(r.From, earlier.From), max(r.Until, earlier.Until)
 		r.Uncompacted = r.Uncompacted && earlier.Uncompacted
 	}
-	c.setSideRecord(rewoundKey(tp), r)
+	rw.side.set(rewoundKey(tp), r)
 }
 
 // CheckRewound returns ErrCompacted if a split has passed a new hole between the last epoch and position. If the last
 // epoch has already read past the partition's rewoundRange, it makes the next epoch delete that range.
 func (l *Log) CheckRewound(ctx context.Context, last *Epoch, source *dsl.Node, split string, position []byte) error {
-	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]
+	tp, isTopic := last.Topics.splits[SplitKey{source.Name, split}]
 	var r rewoundRange
-	if !isTopic || !last.sideRecord(rewoundKey(tp), &r) {
+	if !isTopic || !last.side.read(rewoundKey(tp), &r) {
 		return nil
 	}
-	from, known := last.Position(source, split).Offset()
-	if !known || from >= r.Until || r.TopicID != last.topicIDs[tp.Topic] {
-		last.setSideRecord(rewoundKey(tp), nil)
+	from, known := last.Positions.At(source, split).Offset()
+	if !known || from >= r.Until || r.TopicID != last.Topics.ids[tp.Topic] {
+		last.side.set(rewoundKey(tp), nil)
 		return nil
 	}
 	until, err := topicOffset(position)
@@ -106,12 +106,12 @@ func (l *Log) newHoles(ctx context.Context, source *dsl.Node, tp client.TopicPar
 }
 
 // acceptHoles makes the next epoch record that the user has accepted the holes that a recovery scan has found.
-func (c *Epoch) acceptHoles(resume *Resumption) {
+func (rw *Rewinds) acceptHoles(resume *Resumption) {
 	for _, tp := range resume.compacted {
 		var r rewoundRange
-		if c.sideRecord(rewoundKey(tp), &r) {
+		if rw.side.read(rewoundKey(tp), &r) {
 			r.Accepted = true
-			c.setSideRecord(rewoundKey(tp), r)
+			rw.side.set(rewoundKey(tp), r)
 		}
 	}
 }

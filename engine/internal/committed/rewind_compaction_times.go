@@ -18,14 +18,14 @@ type removedRows struct {
 func removedKey(tp client.TopicPartition) string { return "removed//" + tp.String() }
 
 // KeepRemoved makes the next epoch record the highest event time that the holes of a partition can have had.
-func (c *Epoch) KeepRemoved(source *dsl.Node, tp client.TopicPartition, highest int64) {
-	c.setSideRecord(removedKey(tp), removedRows{c.topicID(tp.Topic), eventTimeHash(source), highest})
+func (ps *Positions) KeepRemoved(source *dsl.Node, tp client.TopicPartition, highest int64) {
+	ps.side.set(removedKey(tp), removedRows{ps.topics.id(tp.Topic), eventTimeHash(source), highest})
 }
 
 // highestRemoved returns what KeepRemoved has recorded for this topic and event time, or MinTime.
-func (c *Epoch) highestRemoved(source *dsl.Node, tp client.TopicPartition) int64 {
+func (ps *Positions) highestRemoved(source *dsl.Node, tp client.TopicPartition) int64 {
 	var r removedRows
-	if !c.sideRecord(removedKey(tp), &r) || r.TopicID != c.topicID(tp.Topic) || r.EventTime != eventTimeHash(source) {
+	if !ps.side.read(removedKey(tp), &r) || r.TopicID != ps.topics.id(tp.Topic) || r.EventTime != eventTimeHash(source) {
 		return columnar.MinTime
 	}
 	return r.Highest

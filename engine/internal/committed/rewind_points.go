@@ -53,7 +53,7 @@ type RewindPoint struct {
 
 // OperatorPoint is how far an operator had come at a RewindPoint.
 type OperatorPoint struct {
-	Emitted int64 `json:"emitted"` // see Epoch.EmittedBy
+	Emitted int64 `json:"emitted"` // see OperatorProgress.EmittedBy
 	Tables  int64 `json:"tables"`  // a bound of the watermark of its tables
 }
 
@@ -69,23 +69,23 @@ func (p *RewindPoint) Position(tp client.TopicPartition) (SplitState, bool) {
 
 // PointName returns what an operator is called in a RewindPoint. The name survives a rebuild, but changes with the
 // operator's windows.
-func (c *Epoch) PointName(n *dsl.Node) string {
-	return OriginalName(c.StableName(n)) + " " + n.Op.Timing.Grid
+func (rw *Rewinds) PointName(n *dsl.Node) string {
+	return OriginalName(rw.names.Of(n)) + " " + n.Op.Timing.Grid
 }
 
 // AddInputs adds the positions that the last epoch has in a source's topic to a point.
 func (c *Epoch) AddInputs(p *RewindPoint, source *dsl.Node) {
-	for k, tp := range c.topicSplits {
+	for k, tp := range c.Topics.splits {
 		if k.Source != source.Name || c.Layout.Distributed() && c.Layout.Reader(tp.Topic, tp.Partition) != c.shard {
 			continue
 		}
-		at := c.Position(source, k.Split)
+		at := c.Positions.At(source, k.Split)
 		offset, read := at.Offset()
 		if !read {
 			continue
 		}
 		p.Inputs[tp.Topic] = append(p.Inputs[tp.Topic], [3]int64{int64(tp.Partition), offset, at.Watermark})
-		p.TopicIDs[tp.Topic] = c.topicIDs[tp.Topic]
+		p.TopicIDs[tp.Topic] = c.Topics.ids[tp.Topic]
 		if at.Hold != (sinkwatermark.Hold{}) {
 			p.Holds[tp.String()] = at.Hold
 		}
@@ -95,14 +95,14 @@ func (c *Epoch) AddInputs(p *RewindPoint, source *dsl.Node) {
 // IsSettled reports whether the sinks have exactly the results up to the operators' watermarks, and no Switch is under
 // way.
 func (c *Epoch) IsSettled() bool {
-	return len(c.Unfinished)+len(c.ended)+len(c.Provisional) == 0 && !c.EndFlush && !c.HasLedgers && c.switchRecord == nil
+	return len(c.Operators.Unfinished)+len(c.Operators.ended)+len(c.Sinks.Provisional) == 0 && !c.Operators.EndFlush && !c.Sinks.HasLedgers && c.switchRecord == nil
 }
 
 // NewRewindPoint returns the shard's part of a point at the last epoch, without any positions.
 func (c *Epoch) NewRewindPoint() *RewindPoint {
 	return &RewindPoint{
 		Epoch: c.Number.Load(), Shard: c.shard, Shards: max(c.shardCount(), 1), Inputs: map[string][][3]int64{}, Holds: map[string]sinkwatermark.Hold{},
-		Operators: map[string]OperatorPoint{}, Outputs: map[string][]int64{}, TopicIDs: map[string]string{}, Marked: len(c.Rewinds) > 0,
+		Operators: map[string]OperatorPoint{}, Outputs: map[string][]int64{}, TopicIDs: map[string]string{}, Marked: len(c.Rewinds.Marks) > 0,
 	}
 }
 
@@ -117,7 +117,7 @@ func (o *Outcome) AddRewindPoint(p *RewindPoint) bool {
 	}
 	o.setSideRecord(keyAt(0), p)
 	for ahead := 1; ahead <= pointSlots-keptPerLevel(p.Epoch); ahead++ { // the next slots have the level's oldest points
-		if key := keyAt(ahead); o.last.sideValue(key) != nil {
+		if key := keyAt(ahead); o.last.side.value(key) != nil {
 			o.setSideRecord(key, nil)
 		}
 	}
@@ -137,8 +137,8 @@ func (p *RewindPoint) Outlasts(epoch uint64) bool {
 // DropPointsAfter deletes the points that lie after a source record which the epoch reprocesses. The record's results
 // follow these points in the sinks' topics, but a rewind to such a point would not write the results again.
 func (o *Outcome) DropPointsAfter(source *dsl.Node, split string, offset int64) {
-	tp, isTopic := o.last.topicSplits[SplitKey{source.Name, split}]
-	for key, p := range o.last.pointParts() {
+	tp, isTopic := o.last.Topics.splits[SplitKey{source.Name, split}]
+	for key, p := range o.last.Rewinds.pointParts() {
 		at, _ := p.Position(tp)
 		if position, read := at.Offset(); !isTopic || read && position > offset {
 			o.setSideRecord(key, nil)
@@ -147,20 +147,20 @@ func (o *Outcome) DropPointsAfter(source *dsl.Node, split string, offset int64) 
 }
 
 // pointParts returns the shards' parts of all points, by key.
-func (c *Epoch) pointParts() map[string]*RewindPoint {
+func (rw *Rewinds) pointParts() map[string]*RewindPoint {
 	parts := map[string]*RewindPoint{}
-	for _, key := range c.sideKeys(pointPrefix) {
-		if p := new(RewindPoint); c.sideRecord(key, p) {
+	for _, key := range rw.side.keys(pointPrefix) {
+		if p := new(RewindPoint); rw.side.read(key, p) {
 			parts[key] = p
 		}
 	}
 	return parts
 }
 
-// RewindPoints returns the points of which all shards have recorded their parts, oldest first.
-func (c *Epoch) RewindPoints() [][]*RewindPoint {
+// Points returns the points of which all shards have recorded their parts, oldest first.
+func (rw *Rewinds) Points() [][]*RewindPoint {
 	byEpoch := map[uint64][]*RewindPoint{}
-	for _, p := range c.pointParts() {
+	for _, p := range rw.pointParts() {
 		byEpoch[p.Epoch] = append(byEpoch[p.Epoch], p)
 	}
 	maps.DeleteFunc(byEpoch, func(_ uint64, parts []*RewindPoint) bool { return len(parts) != parts[0].Shards })
@@ -168,10 +168,10 @@ func (c *Epoch) RewindPoints() [][]*RewindPoint {
 }
 
 // ReturnTo makes the next epoch delete the points after an epoch, whose results no longer count.
-func (c *Epoch) ReturnTo(epoch uint64) {
-	for key, p := range c.pointParts() {
+func (rw *Rewinds) ReturnTo(epoch uint64) {
+	for key, p := range rw.pointParts() {
 		if p.Epoch > epoch {
-			c.setSideRecord(key, nil)
+			rw.side.set(key, nil)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func (o *Outcome) AddProducer(id int64) {
 	c := o.last
 	key := fmt.Sprint(producersPrefix, c.shard)
 	var p producers
-	switch known := c.sideRecord(key, &p); {
+	switch known := c.side.read(key, &p); {
 	case c.switchRecord != nil, slices.Contains(p.IDs, id):
 		return
 	case id < 0:
@@ -203,20 +203,20 @@ func (o *Outcome) AddProducer(id int64) {
 
 // ProducersOf returns the recorded producer IDs of a shard. They are complete for the epochs for which ProducersAfter
 // returns IDs.
-func (c *Epoch) ProducersOf(shard int) []int64 {
+func (rw *Rewinds) ProducersOf(shard int) []int64 {
 	var p producers
-	c.sideRecord(fmt.Sprint(producersPrefix, shard), &p)
+	rw.side.read(fmt.Sprint(producersPrefix, shard), &p)
 	return p.IDs
 }
 
 // ProducersAfter returns the producer IDs of all records that the pipeline has written after an epoch, or nil if they are unknown.
-func (c *Epoch) ProducersAfter(epoch uint64) (ids []int64) {
-	if c.ProducersOf(0) == nil {
+func (rw *Rewinds) ProducersAfter(epoch uint64) (ids []int64) {
+	if rw.ProducersOf(0) == nil {
 		return nil
 	}
-	for _, key := range c.sideKeys(producersPrefix) {
+	for _, key := range rw.side.keys(producersPrefix) {
 		var p producers
-		if !c.sideRecord(key, &p) || p.After > epoch {
+		if !rw.side.read(key, &p) || p.After > epoch {
 			return nil
 		}
 		ids = append(ids, p.IDs...)

@@ -180,7 +180,7 @@ func (s OutboxShape) Change(now OutboxShape) string {
 
 // SetOutboxes records the progress of all outboxes, by stable name. Without this call, the epoch repeats the last epoch's
 // progress.
-func (o *Outcome) SetOutboxes(all map[string]Outbox) { o.Outboxes = all }
+func (o *Outcome) SetOutboxes(all map[string]Outbox) { o.Sinks.Outboxes = all }
 
 // findOutboxLosses returns, by stable name, why an outbox cannot continue where its record stands.
 func (l *Log) findOutboxLosses(ctx context.Context, recorded map[string]Outbox) (map[string]string, error) {
@@ -243,9 +243,9 @@ func (o Outbox) Redirected(sink *dsl.Node) Outbox {
 // shape or has lost records begins a new UID at its topic's end. The caller has made sure that the waiting rows may be
 // discarded.
 func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryScan, fresh FreshStart) error {
-	gone, now := maps.Clone(last.Outboxes), map[string]Outbox{}
+	gone, now := maps.Clone(last.Sinks.Outboxes), map[string]Outbox{}
 	for _, n := range l.plan.Outboxes() {
-		as := last.StableName(n)
+		as := last.Names.Of(n)
 		box, known := gone[as]
 		keepRows, restarts := found.restarts[as]
 		if restarts {
@@ -264,7 +264,7 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 			if earlier.Shape.Target == box.Shape.Target {
 				box.continueFrom(earlier)
 			}
-			if n.Table != nil && last.Fingerprints.Targets[last.TargetID(n)].Sweep { // as for a sink that was removed and is back
+			if n.Table != nil && last.Fingerprints.Next.Targets[last.Names.TargetID(n)].Sweep { // as for a sink that was removed and is back
 				box.Continues = true
 			}
 			last.mustCommit = true
@@ -279,7 +279,7 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 		l.logger.Info("no sink uses this outbox any longer; you can delete it", "topic", l.plan.OutboxTopic(as))
 		last.mustCommit = true
 	}
-	last.Outboxes = now
+	last.Sinks.Outboxes = now
 	return nil
 }
 

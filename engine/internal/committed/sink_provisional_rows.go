@@ -37,17 +37,17 @@ func (r *provisionalRows) add(rec provisionalRecord) {
 }
 
 // loadLedgers loads whether the last end-of-input flush has left provisional rows in the sinks.
-func (c *Epoch) loadLedgers(log *Recorded) {
-	c.HasLedgers, c.Provisional = log.Epoch.Ledgers, map[string]provisionalRows{}
+func (sr *SinkRecords) loadLedgers(log *Recorded) {
+	sr.HasLedgers, sr.Provisional = log.Epoch.Ledgers, map[string]provisionalRows{}
 	for sink, rows := range log.provisional {
 		if len(rows.Known) > 0 {
-			c.HasLedgers, c.Provisional[sink] = true, rows
+			sr.HasLedgers, sr.Provisional[sink] = true, rows
 		}
 	}
-	c.ledgerShapes = map[string]uint64{}
-	for _, n := range c.plan.Graph.Nodes {
-		if n.Kind == dsl.Sink && n.Table == nil && (c.HasLedgers || c.plan.FillsLedgers()) {
-			c.ledgerShapes[c.StableName(n)] = cmp.Or(log.Epoch.LedgerShapes[c.StableName(n)], shapeOf(n))
+	sr.ledgerShapes = map[string]uint64{}
+	for _, n := range sr.plan.Graph.Nodes {
+		if n.Kind == dsl.Sink && n.Table == nil && (sr.HasLedgers || sr.plan.FillsLedgers()) {
+			sr.ledgerShapes[sr.names.Of(n)] = cmp.Or(log.Epoch.LedgerShapes[sr.names.Of(n)], shapeOf(n))
 		}
 	}
 }
@@ -55,8 +55,8 @@ func (c *Epoch) loadLedgers(log *Recorded) {
 // LedgerSalt returns what a stream's ledger mixes into the hashes of rows, which cover only values. Equal values are another
 // result under other column names or on another grid of windows. The salt is 0 for the first shape that was recorded, so the
 // ledgers of earlier releases stay valid.
-func (c *Epoch) LedgerSalt(sink *dsl.Node) uint64 {
-	return c.ledgerShapes[c.StableName(sink)] ^ shapeOf(sink)
+func (sr *SinkRecords) LedgerSalt(sink *dsl.Node) uint64 {
+	return sr.ledgerShapes[sr.names.Of(sink)] ^ shapeOf(sink)
 }
 
 // shapeOf returns a hash of a sink's column names, and of the grids of its windows.
@@ -69,11 +69,11 @@ func shapeOf(sink *dsl.Node) uint64 {
 }
 
 // RetireProvisional overwrites the provisional records with empty records, and reports whether there were any.
-func (c *Epoch) RetireProvisional(w Writer) (bool, error) {
-	for sink := range c.Provisional {
-		if err := c.write(w, provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: c.Number.Load() + 1}); err != nil {
+func (sr *SinkRecords) RetireProvisional(w Writer) (bool, error) {
+	for sink := range sr.Provisional {
+		if err := writeTo(w, splitsPartition(sr.plan), provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: sr.number.Load() + 1}); err != nil {
 			return false, err
 		}
 	}
-	return len(c.Provisional) > 0, nil
+	return len(sr.Provisional) > 0, nil
 }

@@ -5,7 +5,7 @@ import "context"
 // RecreatedTarget returns the topic of a table's sink that has been deleted and created again since the table was written
 // to it, or "". A failed look-up is left to the next call.
 func (l *Log) RecreatedTarget(ctx context.Context, last *Epoch) string {
-	written := last.Fingerprints
+	written := last.Fingerprints.Next
 	if last.Layout.Distributed() { // a shard's take-over refreshes no sink
 		written = last.loaded.Fingerprints
 	}

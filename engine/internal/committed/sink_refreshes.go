@@ -48,6 +48,6 @@ func (l *Log) MarkEnd(ctx context.Context, sink *dsl.Node) (*outputs.Mark, error
 }
 
 // Refreshed makes the next epoch record that a sink's topic has all rows of its table after a mark.
-func (c *Epoch) Refreshed(sink *dsl.Node, began outputs.Mark) {
-	c.Refreshes = merged(c.Refreshes, outputs.Refreshes{sink.Sink.Topic: began})
+func (sr *SinkRecords) Refreshed(sink *dsl.Node, began outputs.Mark) {
+	sr.Refreshes = merged(sr.Refreshes, outputs.Refreshes{sink.Sink.Topic: began})
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
@@ -54,16 +53,4 @@ func (l *Log) ReplaceStream(ctx context.Context, topic string) error {
 		}
 	}
 	return nil
-}
-
-// MarkStream makes the next epoch record that a sink's topic holds a stream, which its refresh must replace.
-func (c *Epoch) MarkStream(sink *dsl.Node) {
-	record := c.Fingerprints.Targets[c.TargetID(sink)]
-	record.Stream = true
-	c.Fingerprints.Targets[c.TargetID(sink)] = record
-}
-
-// HoldsStream reports whether no refresh has ended since MarkStream.
-func (c *Epoch) HoldsStream(sink *dsl.Node) bool {
-	return c.Fingerprints.Targets[c.TargetID(sink)].Stream
 }

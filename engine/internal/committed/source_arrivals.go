@@ -93,11 +93,11 @@ func (o *Outcome) AddArrivals(source *dsl.Node, split string, read *arrivals.Spa
 		return nil
 	}
 	c, k := o.last, SplitKey{source.Name, split}
-	was, _ := c.positions[k].Offset()
+	was, _ := c.Positions.splits[k].Offset()
 	position, _ := o.position(k).Offset()
-	tp := c.topicSplits[k]
+	tp := c.Topics.splits[k]
 	for value := range read.Between(was, position, o.position(k).WatermarkOrMin()).Encode() {
-		if err := o.w.Append(c.plan.ArrivalsTopic(), 0, o.began.UnixMilli(), []byte(arrivalsKey(tp, c.topicID(tp.Topic))), value); err != nil {
+		if err := o.w.Append(c.plan.ArrivalsTopic(), 0, o.began.UnixMilli(), []byte(arrivalsKey(tp, c.Topics.id(tp.Topic))), value); err != nil {
 			return err
 		}
 	}
@@ -112,7 +112,7 @@ func (l *Log) ReadArrivals(ctx context.Context, last *Epoch, partitions []client
 	all, byKey := Arrivals{}, map[string]*arrivals.Journal{}
 	for _, tp := range partitions {
 		all[tp] = new(arrivals.Journal)
-		byKey[arrivalsKey(tp, last.topicID(tp.Topic))] = all[tp]
+		byKey[arrivalsKey(tp, last.Topics.id(tp.Topic))] = all[tp]
 	}
 	topic := l.plan.ArrivalsTopic()
 	if _, err := l.Partitions(ctx, topic); errors.Is(err, client.ErrUnknownTopic) {
@@ -134,29 +134,29 @@ func (l *Log) ReadArrivals(ctx context.Context, last *Epoch, partitions []client
 
 // RepeatArrivals makes the next epoch record that the workers must reuse the arrival times in these journals. It replaces
 // what an earlier rewind has asked for.
-func (c *Epoch) RepeatArrivals(journals Arrivals) {
+func (rw *Rewinds) RepeatArrivals(journals Arrivals) {
 	if len(journals) == 0 {
-		c.setSideRecord(repeatedArrivalsKey, nil)
+		rw.side.set(repeatedArrivalsKey, nil)
 		return
 	}
 	ends := map[string]int64{}
 	for tp, journal := range journals {
 		ends[tp.String()] = journal.Last().End
 	}
-	c.setSideRecord(repeatedArrivalsKey, ends)
+	rw.side.set(repeatedArrivalsKey, ends)
 }
 
 // RepeatedArrivals returns, by split, the arrival times that a source must reuse because a rewind makes it read the
 // records again.
 func (l *Log) RepeatedArrivals(ctx context.Context, last *Epoch, source *dsl.Node, splits []connectors.Split) (map[string]*arrivals.Journal, error) {
 	var ends map[string]int64
-	if !l.plan.RecordsArrivals(source) || !last.sideRecord(repeatedArrivalsKey, &ends) {
+	if !l.plan.RecordsArrivals(source) || !last.side.read(repeatedArrivalsKey, &ends) {
 		return nil, nil
 	}
 	var behind []client.TopicPartition
 	for _, s := range splits {
-		tp := last.topicSplits[SplitKey{source.Name, s.ID}]
-		if offset, known := last.Position(source, s.ID).Offset(); known && offset < ends[tp.String()] {
+		tp := last.Topics.splits[SplitKey{source.Name, s.ID}]
+		if offset, known := last.Positions.At(source, s.ID).Offset(); known && offset < ends[tp.String()] {
 			behind = append(behind, tp)
 		}
 	}
@@ -169,11 +169,11 @@ func (l *Log) RepeatedArrivals(ctx context.Context, last *Epoch, source *dsl.Nod
 	}
 	bySplit := map[string]*arrivals.Journal{}
 	for _, s := range splits {
-		journal := journals[last.topicSplits[SplitKey{source.Name, s.ID}]]
+		journal := journals[last.Topics.splits[SplitKey{source.Name, s.ID}]]
 		if journal == nil {
 			continue
 		}
-		if offset, _ := last.Position(source, s.ID).Offset(); !journal.Covers(offset, offset+1) {
+		if offset, _ := last.Positions.At(source, s.ID).Offset(); !journal.Covers(offset, offset+1) {
 			l.logger.Warn("records that a rewind reads again get a new time of arrival, because their times have been deleted since",
 				"source", source.Name, "partition", s.ID, "topic", l.plan.ArrivalsTopic())
 			continue

@@ -15,18 +15,18 @@ type Forgotten struct {
 }
 
 // ForgetSplits makes the next epoch delete the records of splits. It replaces what an earlier call has asked for.
-func (c *Epoch) ForgetSplits(all []Forgotten) { c.forgotten = all }
+func (ps *Positions) ForgetSplits(all []Forgotten) { ps.forgotten = all }
 
 // forgetSplits writes the tombstones and summaries that ForgetSplits has asked for.
 func (o *Outcome) forgetSplits() error {
 	c := o.last
-	for _, f := range c.forgotten {
-		highest := c.positions[SplitKey{f.Source.Name, plan.ForgottenSplits}].WatermarkOrMin()
+	for _, f := range c.Positions.forgotten {
+		highest := c.Positions.splits[SplitKey{f.Source.Name, plan.ForgottenSplits}].WatermarkOrMin()
 		for _, split := range f.Splits {
 			key := SplitKey{f.Source.Name, split}
-			highest = max(highest, c.positions[key].WatermarkOrMin())
-			o.moved[key] = SplitState{}
-			record := splitRecordKey(SplitKey{c.StableName(f.Source), split})
+			highest = max(highest, c.Positions.splits[key].WatermarkOrMin())
+			o.positions.moved[key] = SplitState{}
+			record := splitRecordKey(SplitKey{c.Names.Of(f.Source), split})
 			if err := o.w.Append(c.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(record), nil); err != nil {
 				return err
 			}

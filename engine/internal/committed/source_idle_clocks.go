@@ -10,12 +10,12 @@ import (
 const clocksKey = "clocks"
 
 // Clocks returns the committed clocks of the silent sources for which a result waits, by source name.
-func (c *Epoch) Clocks() (clocks map[string]eventtime.Clock) {
-	c.sideRecord(clocksKey, &clocks)
+func (ps *Positions) Clocks() (clocks map[string]eventtime.Clock) {
+	ps.side.read(clocksKey, &clocks)
 	return clocks
 }
 
-// AddClocks records the clocks that Epoch.Clocks returns. Only shard 0 records them, on behalf of all shards.
+// AddClocks records the clocks that Positions.Clocks returns. Only shard 0 records them, on behalf of all shards.
 func (o *Outcome) AddClocks(clocks map[string]eventtime.Clock) {
 	switch {
 	case o.last.shard != 0:

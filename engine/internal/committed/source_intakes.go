@@ -13,16 +13,16 @@ import (
 // depends on the last epoch.
 
 // intakeNames returns the stable names of the sources that have an intake.
-func (c *Epoch) intakeNames() (names []string) {
-	for _, n := range c.plan.Intakes() {
-		names = append(names, c.StableName(n))
+func (ns *Names) intakeNames() (names []string) {
+	for _, n := range ns.plan.Intakes() {
+		names = append(names, ns.Of(n))
 	}
 	return names
 }
 
 // RemovedIntakes returns the stable names of the intakes that the last epoch had, and that no source reads now.
-func (c *Epoch) RemovedIntakes(last *Record) []string {
-	now := c.intakeNames()
+func (ns *Names) RemovedIntakes(last *Record) []string {
+	now := ns.intakeNames()
 	return slices.DeleteFunc(slices.Clone(last.Intakes), func(as string) bool { return slices.Contains(now, as) })
 }
 

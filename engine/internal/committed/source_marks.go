@@ -38,11 +38,11 @@ func (m splitMarks) count() (n int) {
 }
 
 // MarksOf returns a copy of a split's committed marks. The values must not be modified.
-func (c *Epoch) MarksOf(source *dsl.Node, split string) Marks {
-	return merged(c.marks[SplitKey{source.Name, split}], nil)
+func (ps *Positions) MarksOf(source *dsl.Node, split string) Marks {
+	return merged(ps.marks[SplitKey{source.Name, split}], nil)
 }
 
-// MarksOf is Epoch.MarksOf, by the stable name of the source.
+// MarksOf is Positions.MarksOf, by the stable name of the source.
 func (l *Recorded) MarksOf(split SplitKey) Marks { return maps.Clone(l.marks[split]) }
 
 // AddMarks records the marks that a split has changed. It retains the map changed.
@@ -51,8 +51,8 @@ func (o *Outcome) AddMarks(source *dsl.Node, split string, changed Marks) error 
 		return nil
 	}
 	c, of := o.last, SplitKey{source.Name, split}
-	o.marks[of] = changed
-	prefix := markKind + "/" + c.StableName(source) + "/" + escape(split) + "/"
+	o.positions.marks[of] = changed
+	prefix := markKind + "/" + c.Names.Of(source) + "/" + escape(split) + "/"
 	for key, value := range changed {
 		if err := o.w.Append(c.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(prefix+key), value); err != nil {
 			return err
@@ -63,10 +63,10 @@ func (o *Outcome) AddMarks(source *dsl.Node, split string, changed Marks) error 
 
 // markCount returns the number of marks after the commit.
 func (o *Outcome) markCount() int {
-	n := o.last.marks.count()
-	for split, changed := range o.marks {
+	n := o.last.Positions.marks.count()
+	for split, changed := range o.positions.marks {
 		for key, value := range changed {
-			if _, had := o.last.marks[split][key]; had && value == nil {
+			if _, had := o.last.Positions.marks[split][key]; had && value == nil {
 				n--
 			} else if !had && value != nil {
 				n++
@@ -76,20 +76,12 @@ func (o *Outcome) markCount() int {
 	return n
 }
 
-func (c *Epoch) advanceMarks(o *Outcome) {
-	for split, changed := range o.marks {
-		for key, value := range changed {
-			c.marks.set(split, key, value)
-		}
-	}
-}
-
-func (c *Epoch) loadMarks(log *Recorded) {
-	c.marks = splitMarks{}
-	sources := c.Names.Owners(dsl.Source)
+func (ps *Positions) loadMarks(log *Recorded) {
+	ps.marks = splitMarks{}
+	sources := ps.names.Owners(dsl.Source)
 	for k, marks := range log.marks {
 		if node, ok := sources[k.Source]; ok {
-			c.marks[SplitKey{node, k.Split}] = maps.Clone(marks)
+			ps.marks[SplitKey{node, k.Split}] = maps.Clone(marks)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,19 +30,19 @@ type Origin struct {
 // the split, or nil if the source will find the same position by itself. Without acceptGap, it fails for a table that has lost records.
 func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connectors.Source, split connectors.Split, acceptGap bool) (from []byte, err error) {
 	beginner, tells := source.(connector.Beginner)
-	tp, isTopic := last.topicSplits[SplitKey{n.Name, split.ID}]
+	tp, isTopic := last.Topics.splits[SplitKey{n.Name, split.ID}]
 	if !tells || !isTopic {
 		return nil, nil
 	}
 	first, moves, err := beginner.Begin(ctx, split)
 	several := l.plan.SourceTopics(n).IsSeveral()
-	if err == nil && moves && several && !slices.Contains(last.unstarted, n) {
+	if err == nil && moves && several && !slices.Contains(last.Topics.unstarted, n) {
 		first, err = l.laterStart(ctx, last, tp)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if _, began := last.origins[tp.String()]; first > 0 && !began && !acceptGap && l.plan.IsTableSource(n) && n.Config.Values["start"].Text == "earliest" {
+	if _, began := last.Positions.origins[tp.String()]; first > 0 && !began && !acceptGap && l.plan.IsTableSource(n) && n.Config.Values["start"].Text == "earliest" {
 		if err := l.checkWholeTable(ctx, tp, first); err != nil {
 			return nil, err
 		}
@@ -58,32 +59,32 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		from = PositionOf(first)
 	}
 	if moves || origin != (Origin{}) {
-		last.setOrigin(tp, origin)
+		last.Positions.setOrigin(tp, origin)
 	}
 	return from, nil
 }
 
-func (c *Epoch) setOrigin(tp client.TopicPartition, origin Origin) {
-	if c.origins == nil {
-		c.origins = map[string]Origin{}
+func (ps *Positions) setOrigin(tp client.TopicPartition, origin Origin) {
+	if ps.origins == nil {
+		ps.origins = map[string]Origin{}
 	}
-	c.origins[tp.String()] = origin
+	ps.origins[tp.String()] = origin
 }
 
 // BeginAtWatermark makes the next epoch record the Origin.Watermark of a new split of a stream. It follows Log.Begin.
-func (c *Epoch) BeginAtWatermark(n *dsl.Node, split string, watermark int64) {
-	tp, isTopic := c.topicSplits[SplitKey{n.Name, split}]
-	if !isTopic || watermark == columnar.MinTime || c.plan.IsTableSource(n) {
+func (ps *Positions) BeginAtWatermark(n *dsl.Node, split string, watermark int64) {
+	tp, isTopic := ps.topics.splits[SplitKey{n.Name, split}]
+	if !isTopic || watermark == columnar.MinTime || ps.plan.IsTableSource(n) {
 		return
 	}
-	origin := c.origins[tp.String()]
+	origin := ps.origins[tp.String()]
 	origin.Watermark = watermark
-	c.setOrigin(tp, origin)
+	ps.setOrigin(tp, origin)
 }
 
 // FirstWatermark returns the Origin.Watermark of a split, or nil if it has none.
-func (c *Epoch) FirstWatermark(n *dsl.Node, split string) *int64 {
-	if origin := c.origins[c.topicSplits[SplitKey{n.Name, split}].String()]; origin.Watermark != 0 {
+func (ps *Positions) FirstWatermark(n *dsl.Node, split string) *int64 {
+	if origin := ps.origins[ps.topics.splits[SplitKey{n.Name, split}].String()]; origin.Watermark != 0 {
 		return &origin.Watermark
 	}
 	return nil
@@ -92,7 +93,7 @@ func (c *Epoch) FirstWatermark(n *dsl.Node, split string) *int64 {
 // laterStart returns where a partition begins under `start: latest` after its source's first epoch. That option applies
 // only to the topics which the first epoch has had.
 func (l *Log) laterStart(ctx context.Context, last *Epoch, tp client.TopicPartition) (int64, error) {
-	if origin, began := last.origins[tp.String()]; began {
+	if origin, began := last.Positions.origins[tp.String()]; began {
 		return origin.First, nil
 	}
 	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
@@ -116,11 +117,11 @@ func (l *Log) checkWholeTable(ctx context.Context, tp client.TopicPartition, fir
 
 // Origin returns the origin of a partition. It counts as recorded if any partition of the same topic has a recorded
 // origin.
-func (c *Epoch) Origin(tp client.TopicPartition) (origin Origin, recorded bool) {
-	if origin, recorded = c.origins[tp.String()]; recorded {
+func (ps *Positions) Origin(tp client.TopicPartition) (origin Origin, recorded bool) {
+	if origin, recorded = ps.origins[tp.String()]; recorded {
 		return origin, true
 	}
-	for partition, sibling := range c.origins {
+	for partition, sibling := range ps.origins {
 		if strings.HasPrefix(partition, tp.Topic+"/") { // tp was added later, or began at 0
 			if sibling.Snapshot != nil {
 				origin.Snapshot = new(int64)
@@ -129,4 +130,21 @@ func (c *Epoch) Origin(tp client.TopicPartition) (origin Origin, recorded bool) 
 		}
 	}
 	return origin, false
+}
+
+// BeganBefore returns a function that reports whether the pipeline began to read any partition before the end of a
+// rewind's outdated records. The function is safe for concurrent use.
+func (ps *Positions) BeganBefore() func(ChainRewind) bool {
+	origins := maps.Clone(ps.origins)
+	return func(r ChainRewind) bool {
+		for _, records := range r.Records {
+			for i, until := range records.Until {
+				tp := client.TopicPartition{Topic: r.Topic, Partition: int32(i)}
+				if max(records.From[i], origins[tp.String()].First) < until {
+					return true
+				}
+			}
+		}
+		return false
+	}
 }

@@ -16,11 +16,11 @@ const (
 )
 
 // reads returns the Reading of each source's topic.
-func (c *Epoch) reads() map[string]Reading {
+func (ts *Topics) reads() map[string]Reading {
 	reads := map[string]Reading{}
-	for _, f := range c.plan.Sources {
+	for _, f := range ts.plan.Sources {
 		reading := AsStream
-		if c.plan.IsTableSource(f.Head) {
+		if ts.plan.IsTableSource(f.Head) {
 			reading = AsTable
 		}
 		topics := connector.LogTopics(f.Head.Source)
@@ -30,7 +30,7 @@ func (c *Epoch) reads() map[string]Reading {
 		if !topics.HasPatterns() {
 			continue
 		}
-		for k, tp := range c.topicSplits {
+		for k, tp := range ts.splits {
 			if k.Source == f.Head.Name {
 				reads[tp.Topic] = reading
 			}

@@ -33,41 +33,41 @@ func indexKey(tp client.TopicPartition) string { return indexKind + "/" + tp.Str
 
 // HighestBefore returns an upper bound of the event times of the rows that the pipeline has read from a
 // partition before an offset. It is MinTime if there were none.
-func (c *Epoch) HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool) {
-	t = c.indexOf(source, tp).highestBefore(offset)
+func (ps *Positions) HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool) {
+	t = ps.indexOf(source, tp).highestBefore(offset)
 	if offset > 0 {
-		t = max(t, c.highestRemoved(source, tp))
+		t = max(t, ps.highestRemoved(source, tp))
 	}
 	return t, t != unknownTime
 }
 
 // Newest returns an upper bound of the event times that a split has had, or nil if none is known.
-func (c *Epoch) Newest(source *dsl.Node, split string) *int64 {
-	tp, isTopic := c.topicSplits[SplitKey{source.Name, split}]
-	if !isTopic || !c.plan.Indexed(source) {
+func (ps *Positions) Newest(source *dsl.Node, split string) *int64 {
+	tp, isTopic := ps.topics.splits[SplitKey{source.Name, split}]
+	if !isTopic || !ps.plan.Indexed(source) {
 		return nil
 	}
-	if t := c.indexOf(source, tp).end.Highest; t != unknownTime {
+	if t := ps.indexOf(source, tp).end.Highest; t != unknownTime {
 		return &t
 	}
 	return nil
 }
 
 // OffsetBelow returns the highest known offset before which every row has an event time below t, or 0.
-func (c *Epoch) OffsetBelow(source *dsl.Node, tp client.TopicPartition, t int64) int64 {
-	return c.indexOf(source, tp).offsetBelow(t)
+func (ps *Positions) OffsetBelow(source *dsl.Node, tp client.TopicPartition, t int64) int64 {
+	return ps.indexOf(source, tp).offsetBelow(t)
 }
 
 // indexOf returns the index of a partition, as of the last epoch.
-func (c *Epoch) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
-	if x, extended := c.indexes[tp]; extended {
+func (ps *Positions) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
+	if x, extended := ps.indexes[tp]; extended {
 		return x
 	}
 	var r indexRecord
-	recorded := c.sideRecord(indexKey(tp), &r) && (r.TopicID == "" || cmp.Or(c.topicID(tp.Topic), r.TopicID) == r.TopicID)
-	at, read := c.loaded.Position(tp)
+	recorded := ps.side.read(indexKey(tp), &r) && (r.TopicID == "" || cmp.Or(ps.topics.id(tp.Topic), r.TopicID) == r.TopicID)
+	at, read := ps.loaded.Position(tp)
 	if !read { // the group's offset counts, unless it is left from an earlier time when the pipeline read this topic
-		at = c.Position(source, tp.String())
+		at = ps.At(source, tp.String())
 		read = at.Position != nil && (recorded || at.Watermark != columnar.MinTime)
 	}
 	offset, _ := at.Offset()
@@ -77,16 +77,16 @@ func (c *Epoch) indexOf(source *dsl.Node, tp client.TopicPartition) timeIndex {
 	}
 	edited := recorded && r.EventTime != eventTimeHash(source)
 	if recorded && !edited {
-		x = r.index(c.loaded.Highest[tp.String()])
+		x = r.index(ps.loaded.Highest[tp.String()])
 	}
-	if first := c.origins[tp.String()].First; first > 0 && x.end.Offset == 0 {
+	if first := ps.origins[tp.String()].First; first > 0 && x.end.Offset == 0 {
 		x.end.Offset = first
 		x.entries = []indexEntry{x.end}
 	}
 	if offset <= x.end.Offset {
 		return x.movedTo(offset)
 	}
-	bound := c.impliedBy(source, at)
+	bound := ps.impliedBy(source, at)
 	if edited {
 		bound = unknownTime
 	}
@@ -113,24 +113,20 @@ func (r *indexRecord) index(end indexEntry) timeIndex {
 
 // impliedBy returns the upper bound of a split's event times that follows from its committed watermark and its
 // sinkwatermark.Hold.
-func (c *Epoch) impliedBy(source *dsl.Node, at SplitState) int64 {
-	return max(c.impliedByWatermark(source, at.Watermark), at.Hold.Highest())
+func (ps *Positions) impliedBy(source *dsl.Node, at SplitState) int64 {
+	return max(ps.impliedByWatermark(source, at.Watermark), at.Hold.Highest())
 }
 
-func (c *Epoch) impliedByWatermark(source *dsl.Node, watermark int64) int64 {
+func (ps *Positions) impliedByWatermark(source *dsl.Node, watermark int64) int64 {
 	switch {
 	case source.EventTime == nil || watermark == columnar.MinTime:
 		return unknownTime
-	case !c.plan.Tables[source]:
+	case !ps.plan.Tables[source]:
 		return eventtime.Add(watermark, source.EventTime.OutOfOrder.Microseconds())
 	case watermark < operators.SinceEver: // the table is still reading its snapshot
 		return watermark + operators.Ever
 	}
 	return watermark
-}
-
-func (c *Epoch) topicID(topic string) string {
-	return cmp.Or(c.topicIDs[topic], c.loaded.TopicIDs[topic])
 }
 
 // eventTimeHash returns a hash of what decides the event time of a source's rows, and of nothing else.
@@ -178,16 +174,16 @@ func (o *Outcome) AddIndexUpdate(source *dsl.Node, split string, read *eventtime
 // addIndexes extends the index of each partition to the partition's new position, and returns the ends of the indexes.
 func (o *Outcome) addIndexes() map[string]indexEntry {
 	c, ends := o.last, map[string]indexEntry{}
-	o.indexes = make(map[client.TopicPartition]timeIndex, len(c.indexes))
+	o.positions.indexes = make(map[client.TopicPartition]timeIndex, len(c.Positions.indexes))
 	for _, f := range c.plan.Sources {
-		for k, tp := range c.topicSplits {
+		for k, tp := range c.Topics.splits {
 			if k.Source != f.Head.Name || plan.HasIntake(f.Head) || c.plan.Temporary {
 				continue
 			}
 			if offset, has := o.position(k).Offset(); has {
-				o.indexes[tp] = o.addIndex(f.Head, k, offset)
+				o.positions.indexes[tp] = o.addIndex(f.Head, k, offset)
 				if c.plan.Indexed(f.Head) {
-					ends[tp.String()] = o.indexes[tp].end
+					ends[tp.String()] = o.positions.indexes[tp].end
 				}
 			}
 		}
@@ -196,25 +192,25 @@ func (o *Outcome) addIndexes() map[string]indexEntry {
 }
 
 func (o *Outcome) addIndex(source *dsl.Node, k SplitKey, offset int64) timeIndex {
-	c, tp := o.last, o.last.topicSplits[k]
-	began, _ := c.positions[k].Offset() // it differs from the index's end after a seek
-	was := c.indexOf(source, tp)
+	c, tp := o.last, o.last.Topics.splits[k]
+	began, _ := c.Positions.splits[k].Offset() // it differs from the index's end after a seek
+	was := c.Positions.indexOf(source, tp)
 	x := was.movedTo(began)
 	if read := o.indexUpdates[k]; read != nil {
 		x = x.extended(read, c.plan.Graph.Zone)
 	} else if !c.plan.Indexed(source) && offset > began {
-		x.end.Highest = c.impliedBy(source, o.position(k))
+		x.end.Highest = c.Positions.impliedBy(source, o.position(k))
 	}
 	x = x.movedTo(offset)
-	if _, written := c.indexes[tp]; written && slices.Equal(x.entries, was.entries) {
+	if _, written := c.Positions.indexes[tp]; written && slices.Equal(x.entries, was.entries) {
 		return x
 	}
-	o.setSideRecord(indexKey(tp), c.indexRecord(source, tp, x))
+	o.setSideRecord(indexKey(tp), c.Positions.indexRecord(source, tp, x))
 	return x
 }
 
-func (c *Epoch) indexRecord(source *dsl.Node, tp client.TopicPartition, x timeIndex) indexRecord {
-	r := indexRecord{TopicID: c.topicID(tp.Topic), EventTime: eventTimeHash(source)}
+func (ps *Positions) indexRecord(source *dsl.Node, tp client.TopicPartition, x timeIndex) indexRecord {
+	r := indexRecord{TopicID: ps.topics.id(tp.Topic), EventTime: eventTimeHash(source)}
 	var last indexEntry
 	for _, e := range x.entries {
 		r.Deltas, last = append(r.Deltas, [2]int64{e.Offset - last.Offset, e.Highest - last.Highest}), e
@@ -225,12 +221,12 @@ func (c *Epoch) indexRecord(source *dsl.Node, tp client.TopicPartition, x timeIn
 // Reindex makes the next epoch record the index that a backfill has built for a partition, if the partition's own index
 // has unknown event times. The backfill must have read all of the partition's rows again. Without this, an edit of
 // event_time would leave the times unknown for good.
-func (c *Epoch) Reindex(source *dsl.Node, tp client.TopicPartition, backfill *Epoch) {
+func (ps *Positions) Reindex(source *dsl.Node, tp client.TopicPartition, backfill *Positions) {
 	x, read := backfill.indexes[tp]
-	if !read || !c.plan.Indexed(source) || c.indexOf(source, tp).end != (indexEntry{x.end.Offset, unknownTime}) {
+	if !read || !ps.plan.Indexed(source) || ps.indexOf(source, tp).end != (indexEntry{x.end.Offset, unknownTime}) {
 		return
 	}
-	c.setSideRecord(indexKey(tp), c.indexRecord(source, tp, x))
-	c.indexes = maps.Collect(maps.All(c.indexes))
-	c.indexes[tp] = x
+	ps.side.set(indexKey(tp), ps.indexRecord(source, tp, x))
+	ps.indexes = maps.Collect(maps.All(ps.indexes))
+	ps.indexes[tp] = x
 }

@@ -75,19 +75,19 @@ func (e *epochs) start(file string) {
 	_, err = e.last.Load(recorded)
 	e.must(err)
 	e.last.Number.Store(recorded.Epoch.Epoch)
-	e.must(e.last.AddSplits(e.source, []connectors.Split{{ID: e.tp.String()}}))
+	e.must(e.last.Topics.AddSplits(e.source, []connectors.Split{{ID: e.tp.String()}}))
 	if at, ok := recorded.Epoch.Position(e.tp); ok {
 		e.last.LoadOffsets(&Resumption{at: map[client.TopicPartition]SplitState{e.tp: at}, Moved: &OffsetsMoved{}})
 	}
 }
 
 func (e *epochs) seek(offset int64) {
-	e.last.positions[SplitKey{e.source.Name, e.tp.String()}] = SplitState{Known: true, Position: PositionOf(offset), Watermark: columnar.MinTime}
+	e.last.Positions.splits[SplitKey{e.source.Name, e.tp.String()}] = SplitState{Known: true, Position: PositionOf(offset), Watermark: columnar.MinTime}
 }
 
 // write writes an epoch that reads rows with these times, in seconds.
 func (e *epochs) write(times ...int64) (*Outcome, memoryTopic) {
-	at := e.last.Position(e.source, e.tp.String())
+	at := e.last.Positions.At(e.source, e.tp.String())
 	offset, _ := at.Offset()
 	read, watermark := &eventtime.IndexUpdate{Highest: columnar.MinTime}, at.WatermarkOrMin()
 	for _, t := range times {
@@ -130,7 +130,7 @@ func (e *epochs) expect(want ...int64) {
 	e.Helper()
 	var got []int64
 	for offset := range want {
-		switch t, known := e.last.HighestBefore(e.source, e.tp, int64(offset)+1); {
+		switch t, known := e.last.Positions.HighestBefore(e.source, e.tp, int64(offset)+1); {
 		case !known:
 			got = append(got, unknown)
 		case t == columnar.MinTime:
@@ -150,7 +150,7 @@ func TestIndexIsExactAtMinutes(t *testing.T) {
 	for range 2 {
 		e.expect(50, 50, 50, 70, 70, 70, 185)
 		for seconds, want := range map[int64]int64{0: 0, 50: 0, 60: 3, 120: 6, 185: 6, 186: 7} {
-			if got := e.last.OffsetBelow(e.source, e.tp, seconds*second); got != want {
+			if got := e.last.Positions.OffsetBelow(e.source, e.tp, seconds*second); got != want {
 				t.Errorf("rows are below %d s before offset %d, want %d", seconds, got, want)
 			}
 		}
@@ -217,7 +217,7 @@ func TestIndexAfterEdits(t *testing.T) {
 
 func TestIndexBeginsAtTheOrigin(t *testing.T) {
 	e := newEpochs(t, indexedFile)
-	e.last.origins = map[string]Origin{e.tp.String(): {First: 2}}
+	e.last.Positions.origins = map[string]Origin{e.tp.String(): {First: 2}}
 	e.seek(2)
 	e.commitAsReleased(10)
 	e.expect(none, none, 10)
@@ -236,11 +236,11 @@ func TestIndexIsThinnedByAge(t *testing.T) {
 		e.commit(times...)
 	}
 	e.start(file)
-	if n := len(e.last.indexOf(e.source, e.tp).entries); n > maxIndexEntries {
+	if n := len(e.last.Positions.indexOf(e.source, e.tp).entries); n > maxIndexEntries {
 		t.Errorf("the index has %d entries", n)
 	}
 	for offset := int64(1); offset <= days*rowsPerDay; offset += 1 + offset%2*238 {
-		bound, _ := e.last.HighestBefore(e.source, e.tp, offset)
+		bound, _ := e.last.Positions.HighestBefore(e.source, e.tp, offset)
 		age, excess := days*rowsPerDay-offset, (bound/second-midnight)/60-(offset-1)
 		if excess < 0 || excess > age/6 || offset%rowsPerDay == 0 && age < 30*rowsPerDay && excess > 0 {
 			t.Fatalf("the bound of rows that are %d minutes old is off by %d", age, excess)
@@ -251,20 +251,20 @@ func TestIndexIsThinnedByAge(t *testing.T) {
 func TestSideRecords(t *testing.T) {
 	e := newEpochs(t, indexedFile)
 	e.commit()
-	e.last.setSideRecord("a/1", 1)
-	e.last.setSideRecord("a/2", 2)
+	e.last.side.set("a/1", 1)
+	e.last.side.set("a/2", 2)
 	e.write() // it aborts
 	if keys := e.commit(); !slices.Equal(keys, []string{EpochKey, "mark///a/1", "mark///a/2"}) {
 		t.Errorf("the epoch has written %q", keys)
 	}
-	e.last.setSideRecord("a/1", 1)
-	e.last.setSideRecord("a/2", nil)
+	e.last.side.set("a/1", 1)
+	e.last.side.set("a/2", nil)
 	if keys := e.commit(); !slices.Equal(keys, []string{EpochKey, "mark///a/2"}) {
 		t.Errorf("the epoch has written %q", keys)
 	}
 	e.start(indexedFile)
 	var got, recorded int
-	if keys := e.last.sideKeys("a/"); !e.last.sideRecord("a/1", &got) || !e.recorded().sideRecord("a/1", &recorded) || got+recorded != 2 || len(keys) != 1 {
+	if keys := e.last.side.keys("a/"); !e.last.side.read("a/1", &got) || !e.recorded().sideRecord("a/1", &recorded) || got+recorded != 2 || len(keys) != 1 {
 		t.Errorf("the records are %q, with %d and %d", keys, got, recorded)
 	}
 }

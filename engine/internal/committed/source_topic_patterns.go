@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
@@ -186,47 +187,47 @@ func among(topics topicname.Selection, found []string) []string {
 }
 
 // loadPatterns forgets which topics the patterns have matched, and makes the next epoch record the topics of the sinks.
-func (c *Epoch) loadPatterns(log *Recorded) {
-	c.selected, c.written = log.selected, nil
-	if !c.plan.HasPatterns() {
+func (ts *Topics) loadPatterns(log *Recorded) {
+	ts.selected, ts.written = log.selected, nil
+	if !ts.plan.HasPatterns() {
 		return
 	}
-	maps.DeleteFunc(c.topicSplits, func(_ SplitKey, tp client.TopicPartition) bool { return c.plan.Matches(tp.Topic) })
-	maps.DeleteFunc(c.topicIDs, func(topic, _ string) bool { return c.plan.Matches(topic) })
-	log.sideRecord(writtenKey, &c.written)
-	for _, n := range c.plan.Graph.Nodes {
-		if topics := n.WrittenTopics(); topics != "" && !slices.Contains(c.written, topics) {
-			c.written = append(c.written, topics)
+	maps.DeleteFunc(ts.splits, func(_ SplitKey, tp client.TopicPartition) bool { return ts.plan.Matches(tp.Topic) })
+	maps.DeleteFunc(ts.ids, func(topic, _ string) bool { return ts.plan.Matches(topic) })
+	log.sideRecord(writtenKey, &ts.written)
+	for _, n := range ts.plan.Graph.Nodes {
+		if topics := n.WrittenTopics(); topics != "" && !slices.Contains(ts.written, topics) {
+			ts.written = append(ts.written, topics)
 		}
 	}
-	if c.written != nil && !c.Layout.Distributed() {
-		c.setSideRecord(writtenKey, c.written)
+	if ts.written != nil && !ts.distributed() {
+		ts.side.set(writtenKey, ts.written)
 	}
 }
 
 // loadUnstarted finds the sources of several topics that no epoch has had yet.
-func (c *Epoch) loadUnstarted(log *Recorded) {
-	c.unstarted = nil
-	for _, f := range c.plan.Sources {
-		topics := c.plan.SourceTopics(f.Head)
-		if topics.IsSeveral() && !hadNode(log, f.Head, c.StableName(f.Head)) && !slices.ContainsFunc(log.Epoch.inputTopics(), topics.Has) {
-			c.unstarted, c.mustCommit = append(c.unstarted, f.Head), true
+func (ts *Topics) loadUnstarted(log *Recorded) {
+	ts.unstarted = nil
+	for _, f := range ts.plan.Sources {
+		topics := ts.plan.SourceTopics(f.Head)
+		if topics.IsSeveral() && !hadNode(log, f.Head, ts.names.Of(f.Head)) && !slices.ContainsFunc(log.Epoch.inputTopics(), topics.Has) {
+			ts.unstarted = append(ts.unstarted, f.Head)
 		}
 	}
 }
 
 // Selector returns the function that tells whether a source lists a topic.
-func (c *Epoch) Selector(source *dsl.Node) func(topic string) bool {
-	topics, frozen := without(c.plan.SourceTopics(source), c.written), c.frozen
+func (ts *Topics) Selector(source *dsl.Node) func(topic string) bool {
+	topics, frozen := without(ts.plan.SourceTopics(source), ts.written), ts.frozen
 	return func(topic string) bool {
 		return topics.Has(topic) && !(slices.Contains(frozen, topic) && topics.Matches(topic))
 	}
 }
 
-// checkMatchedTopics returns ErrTopicsChanged if a source's patterns no longer match the topics that the epoch knows, or
+// checkMatched returns ErrTopicsChanged if a source's patterns no longer match the topics that the epoch knows, or
 // match a topic that has left.
-func (c *Epoch) checkMatchedTopics(source *dsl.Node, splits []connectors.Split) error {
-	topics := c.plan.SourceTopics(source)
+func (ts *Topics) checkMatched(source *dsl.Node, splits []connectors.Split) error {
+	topics := ts.plan.SourceTopics(source)
 	if !topics.HasPatterns() {
 		return nil
 	}
@@ -235,27 +236,27 @@ func (c *Epoch) checkMatchedTopics(source *dsl.Node, splits []connectors.Split) 
 		id := connectors.LogTopicID(s)
 		listed[logrange.OfSplit(topics, s.ID, s.Partition).Topic] = hex.EncodeToString(id[:])
 	}
-	known := maps.Clone(c.topicIDs)
-	for _, tp := range c.topicSplits {
-		known[tp.Topic] = c.topicIDs[tp.Topic]
+	known := maps.Clone(ts.ids)
+	for _, tp := range ts.splits {
+		known[tp.Topic] = ts.ids[tp.Topic]
 	}
 	for topic, was := range known {
-		if now, exists := listed[topic]; (!exists || was != "" && was != now) && topics.Matches(topic) && !slices.Contains(c.frozen, topic) {
+		if now, exists := listed[topic]; (!exists || was != "" && was != now) && topics.Matches(topic) && !slices.Contains(ts.frozen, topic) {
 			return fmt.Errorf("%w: %s is gone", ErrTopicsChanged, topic)
 		}
 	}
 	for topic := range listed {
-		if !c.Layout.Distributed() && c.sideValue(leftPrefix+topic) != nil {
+		if !ts.distributed() && ts.side.value(leftPrefix+topic) != nil {
 			return fmt.Errorf("%w: %s is back", ErrTopicsChanged, topic)
 		}
 	}
 	return nil
 }
 
-// MatchedTopics returns the sorted topics that the sources have listed because a pattern matches them.
-func (c *Epoch) MatchedTopics() (topics []string) {
-	for _, tp := range c.topicSplits {
-		if c.plan.Matches(tp.Topic) {
+// Matched returns the sorted topics that the sources have listed because a pattern matches them.
+func (ts *Topics) Matched() (topics []string) {
+	for _, tp := range ts.splits {
+		if ts.plan.Matches(tp.Topic) {
 			topics = append(topics, tp.Topic)
 		}
 	}
@@ -265,14 +266,14 @@ func (c *Epoch) MatchedTopics() (topics []string) {
 
 // keepFrozen adds to a shard's record its positions in the topics that have left during the layout, which no source lists.
 // The take-over after the cut needs them.
-func (c *Epoch) keepFrozen(r *Record) {
-	for _, topic := range c.frozen {
-		for tp, offset := range c.loaded.OffsetsIn(topicname.Selection(topic)) {
-			if !c.plan.Matches(topic) || c.Layout.Reader(tp.Topic, tp.Partition) != c.shard {
+func (ts *Topics) keepFrozen(r *Record, l *layout.Layout, shard int) {
+	for _, topic := range ts.frozen {
+		for tp, offset := range ts.loaded.OffsetsIn(topicname.Selection(topic)) {
+			if !ts.plan.Matches(topic) || l.Reader(tp.Topic, tp.Partition) != shard {
 				continue
 			}
-			r.Offsets[tp.String()], r.TopicIDs[topic] = offset, c.loaded.TopicIDs[topic]
-			if watermark, has := c.loaded.Watermarks[tp.String()]; has {
+			r.Offsets[tp.String()], r.TopicIDs[topic] = offset, ts.loaded.TopicIDs[topic]
+			if watermark, has := ts.loaded.Watermarks[tp.String()]; has {
 				r.Watermarks[tp.String()] = watermark
 			}
 		}

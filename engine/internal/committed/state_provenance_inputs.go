@@ -74,32 +74,32 @@ func (in Input) is(other Input) bool {
 }
 
 // FormerInputs returns the inputs that have fed a node, and that the pipeline file no longer connects to it.
-func (c *Epoch) FormerInputs(n *dsl.Node) []Input {
-	return slices.DeleteFunc(c.provenanceOf(n).Inputs, func(in Input) bool { return !in.Former })
+func (pv *Provenances) FormerInputs(n *dsl.Node) []Input {
+	return slices.DeleteFunc(pv.of(n).Inputs, func(in Input) bool { return !in.Former })
 }
 
 // GiveUpInputs makes the next epoch record that a node no longer has the rows of each former input for which gone returns
 // true.
-func (c *Epoch) GiveUpInputs(n *dsl.Node, gone func(Input) bool) {
-	p := c.provenanceOf(n)
+func (pv *Provenances) GiveUpInputs(n *dsl.Node, gone func(Input) bool) {
+	p := pv.of(n)
 	for i, in := range p.Inputs {
 		p.Inputs[i].GivenUp = in.GivenUp || in.Former && gone(in)
 	}
-	c.setProvenance(n, p)
+	pv.set(n, p)
 }
 
 // GiveUpRows makes the next epoch record that the nodes downstream of a source lack some of its rows, which the source's
 // position no longer shows. end is the highest event time in these rows, and files holds the positions of their splits.
-func (c *Epoch) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte) {
+func (pv *Provenances) GiveUpRows(source *dsl.Node, end int64, files map[string][]byte) {
 	if len(files) > maxFiles {
 		files = nil
 	}
-	for _, n := range c.plan.Graph.Nodes {
+	for _, n := range pv.plan.Graph.Nodes {
 		for i := range n.Inputs {
-			if hasProvenance(n) && slices.Contains(c.sourcesAt(n, i), source) {
-				p := c.provenanceOf(n)
-				p.Inputs = withGivenUp(p.Inputs, Input{Index: i, Source: c.StableName(source), Former: true, LastEpoch: c.Number.Load(), End: knownTime(end), GivenUp: true, Files: files})
-				c.setProvenance(n, p)
+			if hasProvenance(n) && slices.Contains(pv.sourcesAt(n, i), source) {
+				p := pv.of(n)
+				p.Inputs = withGivenUp(p.Inputs, Input{Index: i, Source: pv.names.Of(source), Former: true, LastEpoch: pv.number.Load(), End: knownTime(end), GivenUp: true, Files: files})
+				pv.set(n, p)
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func withGivenUp(inputs []Input, added Input) []Input {
 
 // givenUpBefore returns the entries of GiveUpRows that a new node copies from the existing nodes, since a replay lacks
 // the same rows for the new node.
-func (c *Epoch) givenUpBefore(log *Recorded, n *dsl.Node) (all []Input) {
+func (pv *Provenances) givenUpBefore(log *Recorded, n *dsl.Node) (all []Input) {
 	var recorded []Input
 	for _, key := range slices.Sorted(maps.Keys(log.side)) {
 		var p provenance
@@ -134,11 +134,11 @@ func (c *Epoch) givenUpBefore(log *Recorded, n *dsl.Node) (all []Input) {
 		}
 	}
 	for i := range n.Inputs {
-		for _, source := range c.sourcesAt(n, i) {
+		for _, source := range pv.sourcesAt(n, i) {
 			for _, in := range recorded {
 				in.Index = i
 				taken := slices.ContainsFunc(all, func(other Input) bool { return reflect.DeepEqual(in, other) })
-				if in.GivenUp && in.Verb == "" && in.Source == c.StableName(source) && !taken {
+				if in.GivenUp && in.Verb == "" && in.Source == pv.names.Of(source) && !taken {
 					all = withGivenUp(all, in)
 				}
 			}
@@ -148,27 +148,27 @@ func (c *Epoch) givenUpBefore(log *Recorded, n *dsl.Node) (all []Input) {
 }
 
 // RegainRows makes the next epoch undo each GiveUpRows of a source whose files are back.
-func (c *Epoch) RegainRows(source *dsl.Node, areBack func(files map[string][]byte) bool) {
-	for _, n := range c.plan.Graph.Nodes {
-		p := c.provenanceOf(n)
+func (pv *Provenances) RegainRows(source *dsl.Node, areBack func(files map[string][]byte) bool) {
+	for _, n := range pv.plan.Graph.Nodes {
+		p := pv.of(n)
 		had := len(p.Inputs)
-		p.Inputs = slices.DeleteFunc(p.Inputs, func(in Input) bool { return in.Source == c.StableName(source) && in.Files != nil && areBack(in.Files) })
+		p.Inputs = slices.DeleteFunc(p.Inputs, func(in Input) bool { return in.Source == pv.names.Of(source) && in.Files != nil && areBack(in.Files) })
 		if len(p.Inputs) < had {
-			c.setProvenance(n, p)
+			pv.set(n, p)
 		}
 	}
 }
 
 // presentInputs returns the inputs that the pipeline file gives a node, followed by the former inputs that have had rows.
-func (c *Epoch) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []Input {
+func (pv *Provenances) presentInputs(log *Recorded, n *dsl.Node, recorded []Input) []Input {
 	var present, former []Input
 	for i := range n.Inputs {
-		for _, source := range c.sourcesAt(n, i) {
-			present = append(present, c.inputOf(log, source, i))
+		for _, source := range pv.sourcesAt(n, i) {
+			present = append(present, pv.inputOf(log, source, i))
 		}
 	}
 	for _, in := range log.byTopic(recorded) {
-		if slices.ContainsFunc(present, in.is) || c.hasSnapshot(log, in) || c.passesCorrectedWindows(log, n, in) {
+		if slices.ContainsFunc(present, in.is) || pv.hasSnapshot(log, in) || pv.passesCorrectedWindows(log, n, in) {
 			continue
 		}
 		if !in.Former {
@@ -232,20 +232,20 @@ func (in *Input) extendTo(end *int64) {
 
 // hasSnapshot reports whether an input has become a table that a snapshot replaces, as when `snapshot: false` is removed.
 // sourcesAt leaves such an input out, but it is no former input, since a replay lacks none of its rows.
-func (c *Epoch) hasSnapshot(log *Recorded, in Input) bool {
-	return !in.Former && slices.ContainsFunc(c.plan.Graph.Nodes, func(n *dsl.Node) bool {
-		return n.Kind == dsl.Source && n.Source.ReplaysAhead && in.is(c.inputOf(log, n, in.Index))
+func (pv *Provenances) hasSnapshot(log *Recorded, in Input) bool {
+	return !in.Former && slices.ContainsFunc(pv.plan.Graph.Nodes, func(n *dsl.Node) bool {
+		return n.Kind == dsl.Source && n.Source.ReplaysAhead && in.is(pv.inputOf(log, n, in.Index))
 	})
 }
 
 // passesCorrectedWindows reports whether an input reaches a node through windows that were final, and are now a table.
 // sourcesAt leaves such an input out, but it is no former input, since the rebuild of those windows reads it.
-func (c *Epoch) passesCorrectedWindows(log *Recorded, n *dsl.Node, in Input) bool {
-	for up := range plan.Feeding(c.plan.Graph, n) {
-		if up == nil || up == n || up.Op == nil || up.Op.Corrected == nil || log.Epoch.lacksOperator(c.StableName(up)) {
+func (pv *Provenances) passesCorrectedWindows(log *Recorded, n *dsl.Node, in Input) bool {
+	for up := range plan.Feeding(pv.plan.Graph, n) {
+		if up == nil || up == n || up.Op == nil || up.Op.Corrected == nil || log.Epoch.lacksOperator(pv.names.Of(up)) {
 			continue
 		}
-		if !in.Former && slices.ContainsFunc(c.sourcesAt(up, 0), func(source *dsl.Node) bool { return in.is(c.inputOf(log, source, 0)) }) {
+		if !in.Former && slices.ContainsFunc(pv.sourcesAt(up, 0), func(source *dsl.Node) bool { return in.is(pv.inputOf(log, source, 0)) }) {
 			return true
 		}
 	}
@@ -254,7 +254,7 @@ func (c *Epoch) passesCorrectedWindows(log *Recorded, n *dsl.Node, in Input) boo
 
 // sourcesAt returns the sources whose rows reach an input of a node. It leaves out the sources upstream of a stored
 // table, since a backfill reads that table from its state.
-func (c *Epoch) sourcesAt(n *dsl.Node, input int) []*dsl.Node {
+func (pv *Provenances) sourcesAt(n *dsl.Node, input int) []*dsl.Node {
 	reached := map[*dsl.Node]bool{}
 	follow := func(edges []dsl.Edge) {
 		for _, e := range edges {
@@ -262,21 +262,21 @@ func (c *Epoch) sourcesAt(n *dsl.Node, input int) []*dsl.Node {
 		}
 	}
 	follow(n.Inputs[input])
-	for _, up := range slices.Backward(c.plan.Graph.Nodes) {
+	for _, up := range slices.Backward(pv.plan.Graph.Nodes) {
 		for i, edges := range up.Inputs {
 			if reached[up] && up.ChangeSource(i) == nil {
 				follow(edges)
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(c.plan.Graph.Nodes), func(up *dsl.Node) bool {
+	return slices.DeleteFunc(slices.Clone(pv.plan.Graph.Nodes), func(up *dsl.Node) bool {
 		return up.Kind != dsl.Source || !reached[up] || up.Source.Whole || up.Source.ReplaysAhead // a snapshot replaces all earlier rows
 	})
 }
 
-func (c *Epoch) inputOf(log *Recorded, source *dsl.Node, index int) Input {
-	topics := c.plan.SourceTopics(source)
-	in := Input{Index: index, Source: c.StableName(source), Verb: source.Verb, Topic: string(topics)}
+func (pv *Provenances) inputOf(log *Recorded, source *dsl.Node, index int) Input {
+	topics := pv.plan.SourceTopics(source)
+	in := Input{Index: index, Source: pv.names.Of(source), Verb: source.Verb, Topic: string(topics)}
 	if topics.IsSeveral() {
 		in.selected = map[string]string{}
 		for _, topic := range log.TopicsOf(topics) {
@@ -292,20 +292,20 @@ func (c *Epoch) inputOf(log *Recorded, source *dsl.Node, index int) Input {
 
 // unrecordedInputs returns the topics and sources that were read by a release which recorded no inputs, and that no
 // source in the pipeline file continues.
-func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
+func (pv *Provenances) unrecordedInputs(log *Recorded) (all []Input) {
 	topics, sources := map[string]bool{}, map[string]bool{}
 	for tp := range log.groupOffsets {
-		topics[tp.Topic] = topicname.PipelineOf(tp.Topic) != c.plan.Graph.Name
+		topics[tp.Topic] = topicname.PipelineOf(tp.Topic) != pv.plan.Graph.Name
 	}
 	for key, at := range log.Splits {
 		sources[key.Source] = sources[key.Source] || at.Position != nil
 	}
 	outOfOrder := int64(0) // a former source's out_of_order is unknown, so assume the largest in the pipeline
-	for _, f := range c.plan.Sources {
-		for _, topic := range log.TopicsOf(c.plan.SourceTopics(f.Head)) {
+	for _, f := range pv.plan.Sources {
+		for _, topic := range log.TopicsOf(pv.plan.SourceTopics(f.Head)) {
 			topics[topic] = false
 		}
-		sources[c.StableName(f.Head)] = false
+		sources[pv.names.Of(f.Head)] = false
 		outOfOrder = max(outOfOrder, cmp.Or(f.Head.EventTime, &dsl.EventTime{}).OutOfOrder.Microseconds())
 	}
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
@@ -326,14 +326,14 @@ func (c *Epoch) unrecordedInputs(log *Recorded) (all []Input) {
 
 // HighestRead returns a bound of the event times of all rows that a source has read. It is MinTime if there were
 // none, and MaxTime if it is unknown.
-func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
-	if c.plan.SourceTopics(source) == "" {
-		end, _ := log.highestOf(c.inputOf(log, source, 0))
+func (pv *Provenances) HighestRead(log *Recorded, source *dsl.Node) int64 {
+	if pv.plan.SourceTopics(source) == "" {
+		end, _ := log.highestOf(pv.inputOf(log, source, 0))
 		return end
 	}
 	end := columnar.MinTime
-	for tp, offset := range log.Epoch.OffsetsIn(c.plan.SourceTopics(source)) {
-		highest, known := c.HighestBefore(source, tp, offset)
+	for tp, offset := range log.Epoch.OffsetsIn(pv.plan.SourceTopics(source)) {
+		highest, known := pv.positions.HighestBefore(source, tp, offset)
 		if !known {
 			return columnar.MaxTime
 		}
@@ -342,7 +342,7 @@ func (c *Epoch) HighestRead(log *Recorded, source *dsl.Node) int64 {
 	return end
 }
 
-// highestOf is like Epoch.HighestRead, but derives the bound from the committed watermarks. It also reports whether any
+// highestOf is like Provenances.HighestRead, but derives the bound from the committed watermarks. It also reports whether any
 // row was read.
 func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 	if l.beforeAdoption != nil && (l.Recreated(in) || slices.Contains(l.left, in.Topic)) {

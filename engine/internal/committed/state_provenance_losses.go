@@ -62,27 +62,27 @@ func (l StateLoss) is(other StateLoss) bool {
 }
 
 // Losses returns the losses that are recorded for a node.
-func (c *Epoch) Losses(n *dsl.Node) []StateLoss { return c.provenanceOf(n).Losses }
+func (pv *Provenances) Losses(n *dsl.Node) []StateLoss { return pv.of(n).Losses }
 
 // SetLosses makes the next epoch record the losses of a node.
-func (c *Epoch) SetLosses(n *dsl.Node, losses []StateLoss) {
-	p := c.provenanceOf(n)
+func (pv *Provenances) SetLosses(n *dsl.Node, losses []StateLoss) {
+	p := pv.of(n)
 	p.Losses = losses
-	c.setProvenance(n, p)
-	c.inheritLosses()
+	pv.set(n, p)
+	pv.inheritLosses()
 }
 
 // AddLoss makes the next epoch record a further loss of a node.
-func (c *Epoch) AddLoss(n *dsl.Node, l StateLoss) { c.SetLosses(n, append(c.Losses(n), l)) }
+func (pv *Provenances) AddLoss(n *dsl.Node, l StateLoss) { pv.SetLosses(n, append(pv.Losses(n), l)) }
 
 // NewLoss returns a loss of the rows before an event time, which is MaxTime if it is unknown.
-func (c *Epoch) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
+func (pv *Provenances) NewLoss(n *dsl.Node, cause string, since int64) StateLoss {
 	const second = int64(time.Second / time.Microsecond)
-	l := StateLoss{Loss: outputs.Loss{Operator: n.Name, Cause: c.plan.Graph.Hide(cause)}, At: time.Now().UTC().Truncate(time.Second)}
+	l := StateLoss{Loss: outputs.Loss{Operator: n.Name, Cause: pv.plan.Graph.Hide(cause)}, At: time.Now().UTC().Truncate(time.Second)}
 	if !eventtime.Time(since).IsZero() {
 		l.Since = new(since + (second-since%second)%second)
 	}
-	return c.lossAsRecordedBy(n, l)
+	return pv.lossAsRecordedBy(n, l)
 }
 
 // unreadPrefix begins the keys of the side records SOURCE/SHARD, in which a shard records that it has skipped deleted
@@ -95,43 +95,43 @@ const unreadPrefix = "unread//"
 //
 // A shard of a distributed pipeline only writes a side record. The take-over after the next cut turns that into the loss.
 func (c *Epoch) LoseUnread(s *RecoveryScan) {
-	c.acceptHoles(&s.Resume)
+	c.Rewinds.acceptHoles(&s.Resume)
 	if c.Layout.Distributed() {
 		for _, gap := range s.Resume.Gaps {
-			c.setSideRecord(fmt.Sprintf("%s%s/%d", unreadPrefix, c.StableName(gap.Node), c.shard), true)
+			c.side.set(fmt.Sprintf("%s%s/%d", unreadPrefix, c.Names.Of(gap.Node), c.shard), true)
 		}
 		return
 	}
 	for _, f := range c.plan.Sources {
 		source := f.Head
-		byShards := c.sideKeys(unreadPrefix + c.StableName(source) + "/")
+		byShards := c.side.keys(unreadPrefix + c.Names.Of(source) + "/")
 		if len(byShards) == 0 && !slices.ContainsFunc(s.Resume.Gaps, func(gap Loss) bool { return gap.Node == source }) {
 			continue
 		}
 		end := columnar.MaxTime
-		if now := time.Now(); source.EventTime != nil && !c.plan.Tables[source] && c.HighestRead(s.Recorded, source) <= now.UnixMicro() {
+		if now := time.Now(); source.EventTime != nil && !c.plan.Tables[source] && c.Provenance.HighestRead(s.Recorded, source) <= now.UnixMicro() {
 			end = now.Add(source.EventTime.MaxAhead).UnixMicro()
 		}
-		l := c.NewLoss(source, "they were deleted before it read them", end)
+		l := c.Provenance.NewLoss(source, "they were deleted before it read them", end)
 		l.Unread, l.Inherited = true, true
 		for _, n := range c.plan.Graph.Nodes {
 			if !hasProvenance(n) || !slices.Contains(plan.SourcesOf(n), source) {
 				continue
 			}
-			c.SetLosses(n, slices.DeleteFunc(c.Losses(n), func(was StateLoss) bool { return was.Unread && was.Operator == source.Name }))
-			if !slices.ContainsFunc(c.allLosses()[n], l.is) { // otherwise n already inherits the loss
-				c.AddLoss(n, l)
+			c.Provenance.SetLosses(n, slices.DeleteFunc(c.Provenance.Losses(n), func(was StateLoss) bool { return was.Unread && was.Operator == source.Name }))
+			if !slices.ContainsFunc(c.Provenance.allLosses()[n], l.is) { // otherwise n already inherits the loss
+				c.Provenance.AddLoss(n, l)
 			}
 		}
 	}
-	for _, key := range c.sideKeys(unreadPrefix) {
-		c.setSideRecord(key, nil)
+	for _, key := range c.side.keys(unreadPrefix) {
+		c.side.set(key, nil)
 	}
 }
 
 // renameLosses updates the node names in a node's recorded losses after nodes have been renamed. was holds the names of
 // the last epoch.
-func (c *Epoch) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
+func (pv *Provenances) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
 	for i, l := range losses {
 		kind := dsl.Operator
 		if l.Unread {
@@ -139,64 +139,44 @@ func (c *Epoch) renameLosses(n *dsl.Node, losses []StateLoss, was StableNames) {
 		}
 		if !l.Inherited {
 			losses[i].Operator = n.Name
-		} else if now := c.Names.Owners(kind)[was[kind.String()][l.Operator].As]; now != "" {
+		} else if now := pv.names.Owners(kind)[was[kind.String()][l.Operator].As]; now != "" {
 			losses[i].Operator = now
 		}
 	}
 }
 
 // lossAsRecordedBy returns a loss with the StateLoss.Open that applies to the node n.
-func (c *Epoch) lossAsRecordedBy(n *dsl.Node, l StateLoss) StateLoss {
+func (pv *Provenances) lossAsRecordedBy(n *dsl.Node, l StateLoss) StateLoss {
 	l.Open = nil
 	if !plan.Windowed(n) {
 		return l
 	}
-	at, known := c.EmittedBy(n)
+	at, known := pv.operators.EmittedBy(n)
 	if !known {
-		at = Accepts(n, c.leastWatermark(n))
+		at = Accepts(n, pv.positions.leastWatermark(n))
 	}
 	l.Open = &at
 	return l
 }
 
-// leastWatermark returns the least committed watermark upstream of a node, or MinTime.
-func (c *Epoch) leastWatermark(n *dsl.Node) int64 {
-	var all []int64
-	for _, source := range plan.SourcesOf(n) {
-		for tp := range c.loaded.OffsetsIn(c.plan.SourceTopics(source)) {
-			at, _ := c.loaded.Position(tp)
-			all = append(all, at.Watermark)
-		}
-		for key := range c.positions {
-			if key.Source == source.Name {
-				all = append(all, c.Position(source, key.Split).WatermarkOrMin())
-			}
-		}
-	}
-	if all == nil {
-		return columnar.MinTime
-	}
-	return slices.Min(all)
-}
-
 // EndLosses makes the next epoch record that the state of some operators has all its rows again. A loss stays, marked as
 // Final, if it affects a window that has become final meanwhile and that the sinks do not get again. again returns the
 // earliest start of the windows that an operator emits again.
-func (c *Epoch) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
+func (pv *Provenances) EndLosses(operators []*dsl.Node, again func(*dsl.Node) int64) {
 	for _, n := range operators {
-		p := c.provenanceOf(n)
-		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool { return !plan.Windowed(n) || !c.affectsFinalWindow(l, n, again(n)) })
+		p := pv.of(n)
+		p.Losses = slices.DeleteFunc(p.Losses, func(l StateLoss) bool { return !plan.Windowed(n) || !pv.affectsFinalWindow(l, n, again(n)) })
 		for i := range p.Losses {
 			p.Losses[i].Final = true
 		}
-		c.setProvenance(n, p)
+		pv.set(n, p)
 	}
-	c.inheritLosses()
+	pv.inheritLosses()
 }
 
 // affectsFinalWindow reports whether a loss may affect a final window of an operator that begins before the given time.
-func (c *Epoch) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool {
-	at, known := c.EmittedBy(n)
+func (pv *Provenances) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool {
+	at, known := pv.operators.EmittedBy(n)
 	switch t := plan.TimingOf(n); {
 	case l.Unread:
 		return true
@@ -217,45 +197,45 @@ func (c *Epoch) affectsFinalWindow(l StateLoss, n *dsl.Node, before int64) bool 
 
 // endPassedLosses ends the losses of the operators that filter by now(), once all the missing rows would have left the
 // filter anyway.
-func (c *Epoch) endPassedLosses() {
-	for _, f := range c.plan.Stages {
+func (pv *Provenances) endPassedLosses() {
+	for _, f := range pv.plan.Stages {
 		n := f.Head
 		if !plan.FiltersByClock(n) {
 			continue
 		}
-		now, known := c.EmittedBy(n)
-		losses := c.Losses(n)
+		now, known := pv.operators.EmittedBy(n)
+		losses := pv.Losses(n)
 		count := len(losses)
 		losses = slices.DeleteFunc(losses, func(l StateLoss) bool {
 			own := !l.Inherited || l.Unread // any other loss would be inherited again
 			return own && known && l.Since != nil && *l.Since <= plan.FirstKept(n, n.Op.StateLayout, now)
 		})
 		if len(losses) < count {
-			c.SetLosses(n, losses)
+			pv.SetLosses(n, losses)
 		}
 	}
 }
 
 // ClearLosses makes the next epoch record that all results of some nodes are computed again.
-func (c *Epoch) ClearLosses(nodes []*dsl.Node) {
+func (pv *Provenances) ClearLosses(nodes []*dsl.Node) {
 	for _, n := range nodes {
-		if p := c.provenanceOf(n); p.Losses != nil {
+		if p := pv.of(n); p.Losses != nil {
 			p.Losses = nil
-			c.setProvenance(n, p)
+			pv.set(n, p)
 		}
 	}
-	c.inheritLosses()
+	pv.inheritLosses()
 }
 
 // inheritLosses copies losses to the operators that keep rows of a stream.
-func (c *Epoch) inheritLosses() {
-	for n, losses := range c.allLosses() {
+func (pv *Provenances) inheritLosses() {
+	for n, losses := range pv.allLosses() {
 		if !copiesLosses(n) {
 			continue
 		}
-		if p := c.provenanceOf(n); len(losses) > len(p.Losses) {
+		if p := pv.of(n); len(losses) > len(p.Losses) {
 			p.Losses = losses
-			c.setProvenance(n, p)
+			pv.set(n, p)
 		}
 	}
 }
@@ -271,12 +251,12 @@ func copiesLosses(n *dsl.Node) bool {
 }
 
 // allLosses returns, for each node, its recorded losses followed by the further losses that it inherits.
-func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
+func (pv *Provenances) allLosses() map[*dsl.Node][]StateLoss {
 	all := map[*dsl.Node][]StateLoss{}
-	for _, n := range c.plan.Graph.Nodes {
+	for _, n := range pv.plan.Graph.Nodes {
 		var losses []StateLoss
 		if hasProvenance(n) {
-			losses = c.Losses(n)
+			losses = pv.Losses(n)
 		}
 		for i, edges := range n.Inputs {
 			for _, e := range slices.DeleteFunc(slices.Clone(edges), plan.CarriesRejected) {
@@ -288,7 +268,7 @@ func (c *Epoch) allLosses() map[*dsl.Node][]StateLoss {
 						l.Since = nil
 					}
 					l.Inherited = true
-					losses = append(losses, c.lossAsRecordedBy(n, l))
+					losses = append(losses, pv.lossAsRecordedBy(n, l))
 				}
 			}
 		}
@@ -304,28 +284,28 @@ type publishedLosses struct {
 }
 
 // SinkLosses returns the losses of each sink. The caller must not change the result.
-func (c *Epoch) SinkLosses() outputs.Losses { return c.publishLosses().sinks }
+func (pv *Provenances) SinkLosses() outputs.Losses { return pv.publishLosses().sinks }
 
 // StandingLosses returns the losses as a pipeline's status shows them. The caller must not change the result.
-func (c *Epoch) StandingLosses() []monitor.Loss { return c.publishLosses().nodes }
+func (pv *Provenances) StandingLosses() []monitor.Loss { return pv.publishLosses().nodes }
 
-func (c *Epoch) publishLosses() *publishedLosses {
-	if c.published != nil {
-		return c.published
+func (pv *Provenances) publishLosses() *publishedLosses {
+	if pv.published != nil {
+		return pv.published
 	}
-	all, shown := c.allLosses(), []StateLoss{}
-	c.published = &publishedLosses{}
-	for _, n := range c.plan.Graph.Nodes {
+	all, shown := pv.allLosses(), []StateLoss{}
+	pv.published = &publishedLosses{}
+	for _, n := range pv.plan.Graph.Nodes {
 		for _, l := range all[n] {
 			if n.Kind == dsl.Sink {
-				c.published.sinks = merged(c.published.sinks, outputs.Losses{n.Name: append(c.published.sinks[n.Name], l.Loss)})
+				pv.published.sinks = merged(pv.published.sinks, outputs.Losses{n.Name: append(pv.published.sinks[n.Name], l.Loss)})
 			}
 			if !l.Unread && !slices.ContainsFunc(shown, l.is) { // the status counts unread rows at their source
-				shown, c.published.nodes = append(shown, l), append(c.published.nodes, l.status(n))
+				shown, pv.published.nodes = append(shown, l), append(pv.published.nodes, l.status(n))
 			}
 		}
 	}
-	return c.published
+	return pv.published
 }
 
 func (l StateLoss) status(n *dsl.Node) monitor.Loss {

@@ -26,12 +26,12 @@ func TestSwitchIsNoEdit(t *testing.T) {
 		nodes := e.last.plan.Graph.Nodes
 		return nodes[slices.IndexFunc(nodes, func(n *dsl.Node) bool { return n.Name == name })]
 	}
-	e.last.setSideRecord("inputs/t/s", 1)
+	e.last.side.set("inputs/t/s", 1)
 	e.last.MarkStale(node("t"), Verdict{Reason: "late"})
-	e.last.SetOutsideVerdict(node("t"), connectors.Verdict{Reason: "broken"})
+	e.last.Verdicts.SetOutside(node("t"), connectors.Verdict{Reason: "broken"})
 	e.commit()
 	e.start(switchedFile)
-	e.last.BeginRefresh(node("q"), true)
+	e.last.Fingerprints.BeginRefresh(node("q"), true)
 	s, err := e.last.BeginSwitch([]*dsl.Node{node("t")})
 	e.must(err)
 	e.commit()
@@ -41,29 +41,29 @@ func TestSwitchIsNoEdit(t *testing.T) {
 	e.must(s.Finish(e.topic))
 	e.commit()
 	e.start(switchedFile)
-	if got := e.last.StableName(node("t")); got != "t@2" || !slices.Equal(e.last.Dropped, []string{"t"}) {
-		t.Errorf("after the switch the name is %s, and %q are dropped", got, e.last.Dropped)
+	if got := e.last.Names.Of(node("t")); got != "t@2" || !slices.Equal(e.last.Names.Dropped, []string{"t"}) {
+		t.Errorf("after the switch the name is %s, and %q are dropped", got, e.last.Names.Dropped)
 	}
-	e.last.BeginRefresh(node("q"), true)
-	if recorded := e.recorded().Epoch.Fingerprints; !e.last.Fingerprints.Equal(recorded) {
-		t.Errorf("the fingerprints are\n%+v, want\n%+v", recorded, e.last.Fingerprints)
+	e.last.Fingerprints.BeginRefresh(node("q"), true)
+	if recorded := e.recorded().Epoch.Fingerprints; !e.last.Fingerprints.Next.Equal(recorded) {
+		t.Errorf("the fingerprints are\n%+v, want\n%+v", recorded, e.last.Fingerprints.Next)
 	}
-	if v, _ := e.last.Verdict(node("t")); v.Reason != "late" || !slices.Equal(e.last.sideKeys("inputs/"), []string{"inputs/t@2/s"}) {
-		t.Errorf("the verdict is %q, and the side records are %q", v.Reason, e.last.sideKeys(""))
+	if v, _ := e.last.Verdicts.Of(node("t")); v.Reason != "late" || !slices.Equal(e.last.side.keys("inputs/"), []string{"inputs/t@2/s"}) {
+		t.Errorf("the verdict is %q, and the side records are %q", v.Reason, e.last.side.keys(""))
 	}
-	if v := e.last.OutsideVerdict(node("t")); v.Reason != "broken" {
+	if v := e.last.Verdicts.Outside(node("t")); v.Reason != "broken" {
 		t.Errorf("the separate verdict is %q", v.Reason)
 	}
-	e.last.Dropped = append(e.last.Dropped, "t@2")
+	e.last.Names.Dropped = append(e.last.Names.Dropped, "t@2")
 	_, err = e.last.Load(e.recorded())
 	e.must(err)
 	e.must(e.last.Forget(e.topic))
 	e.commit()
 	e.start(switchedFile)
-	if left := e.last.sideKeys("inputs/"); len(left)+len(e.last.Dropped) > 0 || strings.Contains(string(e.topic[EpochKey]), "@") {
+	if left := e.last.side.keys("inputs/"); len(left)+len(e.last.Names.Dropped) > 0 || strings.Contains(string(e.topic[EpochKey]), "@") {
 		t.Errorf("dropped state has left %q and %s", left, e.topic[EpochKey])
 	}
-	if v := e.last.verdict(operatorVerdictKey("t")); v != (Verdict{}) {
+	if v := e.last.Verdicts.at(operatorVerdictKey("t")); v != (Verdict{}) {
 		t.Errorf("a name that is free again has the verdict %q", v.Reason)
 	}
 }

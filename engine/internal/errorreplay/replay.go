@@ -129,7 +129,7 @@ func (r *Replay) open(ctx context.Context) (have map[string]client.TopicRights, 
 	if err != nil {
 		return nil, err
 	}
-	r.router = last.Router()
+	r.router = last.Rewinds.Router()
 	r.stamp, err = deadletter.NewStamp(ctx, o.Client, o.Plan, r.Version)
 	return have, err
 }

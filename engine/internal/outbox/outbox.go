@@ -85,8 +85,8 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 	ctx, s.cancel = context.WithCancel(ctx)
 	s.cleared = &clearedTargets{}
 	for _, n := range s.Plan.Outboxes() {
-		name := last.StableName(n)
-		b, err := openBox(s, n, name, last.Outboxes[name])
+		name := last.Names.Of(n)
+		b, err := openBox(s, n, name, last.Sinks.Outboxes[name])
 		s.boxes = append(s.boxes, b)
 		if err != nil {
 			return s.fail(fmt.Errorf("open sink %s: %w", n.Name, err))
@@ -234,7 +234,7 @@ func (s *Set) Record(o *committed.Outcome, w committed.Writer) {
 // Committed starts the deliveries that a committed epoch has opened.
 func (s *Set) Committed(last *committed.Epoch) {
 	for _, b := range s.boxes {
-		b.commit(last.Outboxes[b.name])
+		b.commit(last.Sinks.Outboxes[b.name])
 	}
 }
 

@@ -67,11 +67,11 @@ type lastCommit struct {
 // changed no state and emitted no row, nobody can tell if a crash undoes the move: windows only close that much later.
 func (s *Shard) timeNeedsCommit(ctx context.Context, acks *dataflow.Acks) bool {
 	due := s.stopped(ctx) || s.Progress.RowsOut() != s.lastCommit.rowsOut || time.Since(s.lastCommit.at) >= commit.IdleEvery
-	if due && !maps.Equal(acks.Clocks, s.Last.Clocks()) {
+	if due && !maps.Equal(acks.Clocks, s.Last.Positions.Clocks()) {
 		return true
 	}
 	return slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
-		at := s.Last.Position(r.Node, r.Split.ID)
+		at := s.Last.Positions.At(r.Node, r.Split.ID)
 		return r.Watermark > at.WatermarkOrMin() && (due || r.Ended || r.Released)
 	})
 }

@@ -64,7 +64,7 @@ func (r *rewindPoints) begin(ctx context.Context, atMs int64) error {
 		return err
 	}
 	if r.last.Number.Load() == 0 && !r.last.Layout.Distributed() {
-		r.last.RecordEarlierOutputs(r.ends)
+		r.last.Sinks.RecordEarlierOutputs(r.ends)
 	}
 	if r.last.Layout.Distributed() {
 		r.lags = r.Plan.Lags()
@@ -225,13 +225,13 @@ func (r *rewindPoints) addParts(p *committed.RewindPoint, lag int, reached map[*
 			continue
 		}
 		at := committed.OperatorPoint{Emitted: columnar.MinTime, Tables: columnar.MaxTime}
-		if emitted, known := r.last.EmittedBy(n); known {
+		if emitted, known := r.last.Operators.EmittedBy(n); known {
 			at.Emitted = emitted
 		}
 		if tasks, ran := reached[n]; ran {
 			at.Tables = tasks.Tables
 		}
-		p.Operators[r.last.PointName(n)] = at
+		p.Operators[r.last.Rewinds.PointName(n)] = at
 	}
 	for topic, ends := range r.ends {
 		switch own, known := r.lagOf(topic); {

@@ -118,7 +118,7 @@ func (s *Shard) epochEnd(ex *dataflow.Execution, ends *epochEnds) time.Time {
 	switch {
 	case urgency == dataflow.InputWaits:
 		return ends.shortest
-	case urgency == dataflow.OutputWaits || s.Commits.Due() || s.Last.HasLedgers: // ledgers are corrected at a barrier
+	case urgency == dataflow.OutputWaits || s.Commits.Due() || s.Last.Sinks.HasLedgers: // ledgers are corrected at a barrier
 		return s.afterRound(ends.budgeted)
 	case urgency == dataflow.CorrectionsWait:
 		end = s.afterRound(ends.corrected)

@@ -70,7 +70,7 @@ func (s *Shard) beginEndFlush() {
 	s.ledgers.beginEndFlush(s.endFlush.number)
 }
 
-// runEndFlush takes the steps of an end-of-input flush. If the run is stopped, it may leave Last.EndFlush set.
+// runEndFlush takes the steps of an end-of-input flush. If the run is stopped, it may leave Last.Operators.EndFlush set.
 func (s *Shard) runEndFlush(ctx context.Context, ex *dataflow.Execution) error {
 	s.Commits.Tentative = !s.Plan.Temporary
 	for !s.outOfGrace(ctx) {
@@ -106,7 +106,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 	if err != nil {
 		return err
 	}
-	if changed || acks.ReleasesReaders || s.Plan.Temporary || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.EndFlush == e.Last {
+	if changed || acks.ReleasesReaders || s.Plan.Temporary || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.Operators.EndFlush == e.Last {
 		if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks, Flushing: s.endFlush.more}); err != nil {
 			return err
 		}

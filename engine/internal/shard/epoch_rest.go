@@ -13,7 +13,7 @@ func (s *Shard) mayRest(ex *dataflow.Execution, acks *dataflow.Acks) bool {
 
 // mayWaitLong reports whether rounds and empty epochs can last longer than epoch_max.
 func (s *Shard) mayWaitLong() bool {
-	return s.EpochWithoutOutput > s.EpochMax && !s.Distributed() && !s.Last.HasLedgers && !s.Plan.FollowsClock()
+	return s.EpochWithoutOutput > s.EpochMax && !s.Distributed() && !s.Last.Sinks.HasLedgers && !s.Plan.FollowsClock()
 }
 
 // setResting begins or ends a rest.

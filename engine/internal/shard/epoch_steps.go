@@ -14,7 +14,7 @@ import (
 // finishSteps runs the steps that the last committed epoch has left, whether of operators or of an end-of-input flush.
 // It uses an execution that reads no input. It returns ErrStopped if the run ends before the steps are done.
 func (s *Shard) finishSteps(ctx context.Context) error {
-	flushing := s.Last.EndFlush || s.temporaryFlush.begun
+	flushing := s.Last.Operators.EndFlush || s.temporaryFlush.begun
 	if s.Distributed() || !s.Unfinished() && !flushing { // a shard with peers runs its steps in ordinary epochs
 		return nil
 	}
@@ -30,7 +30,7 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 	}
 	reached := map[*dsl.Node]dataflow.Reached{}
 	for _, f := range s.Plan.Stages {
-		if u, ok := s.Last.Unfinished[s.Last.StableName(f.Head)]; ok {
+		if u, ok := s.Last.Operators.Unfinished[s.Last.Names.Of(f.Head)]; ok {
 			reached[f.Head] = dataflow.Reached{Watermark: u.Watermark, Tables: u.Tables, Loaded: u.Loaded}
 		}
 	}
@@ -64,4 +64,4 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 }
 
 // Unfinished reports whether the last committed epoch has left steps of an operator.
-func (s *Shard) Unfinished() bool { return len(s.Last.Unfinished) > 0 }
+func (s *Shard) Unfinished() bool { return len(s.Last.Operators.Unfinished) > 0 }

@@ -53,7 +53,7 @@ func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.N
 	if err != nil || len(requests) == 0 {
 		return false, err
 	}
-	entries := r.last.Router().Entries(requests)
+	entries := r.last.Rewinds.Router().Entries(requests)
 	for _, e := range entries {
 		if e.Sink != nil {
 			if r.Index == 0 { // only shard 0 has outboxes

@@ -27,9 +27,9 @@ func (s *Shard) CommitVerdicts(ctx context.Context, verdicts map[*dsl.Node]conne
 	}
 	for n, v := range verdicts {
 		if v.Reversible {
-			v = s.Last.OutsideVerdict(n)
+			v = s.Last.Verdicts.Outside(n)
 		}
-		if err := s.Last.WriteOutsideVerdict(s.txn.Log, n, v); err != nil {
+		if err := s.Last.Verdicts.WriteOutside(s.txn.Log, n, v); err != nil {
 			return err
 		}
 	}
@@ -74,7 +74,7 @@ func (s *Shard) stopBroken(ctx context.Context, cause error) error {
 // transactions, a crash can leave any state inconsistent. And after a broken verdict on an operator, the shards must
 // still reach the cut at which the operator is rebuilt.
 func (s *Shard) inexact(n *dsl.Node) bool {
-	return s.AtLeastOnce || s.Last.OutsideVerdict(n).Broken
+	return s.AtLeastOnce || s.Last.Verdicts.Outside(n).Broken
 }
 
 // brokenIn returns the BrokenError of a node among joined errors, or nil. It does not match sinks by name, since a sink
@@ -152,8 +152,8 @@ func (d *doubts) drainReported() map[*dsl.Node]string {
 func (d *doubts) collect() {
 	for n, reason := range d.drainReported() {
 		v := connectors.Verdict{Reason: reason}
-		if d.last.OutsideVerdict(n).Reason == "" {
-			d.last.SetOutsideVerdict(n, v)
+		if d.last.Verdicts.Outside(n).Reason == "" {
+			d.last.Verdicts.SetOutside(n, v)
 			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.ConnectorOf(d.Progress, n), v, nil))))
 		}
 	}
@@ -161,7 +161,7 @@ func (d *doubts) collect() {
 
 func (d *doubts) Due() bool {
 	d.collect()
-	return d.last.HasNewVerdicts()
+	return d.last.Verdicts.HasNew()
 }
 
 func (d *doubts) Record(context.Context, *commit.Epoch) error {

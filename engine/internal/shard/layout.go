@@ -36,7 +36,7 @@ var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
 // NextLayout returns a layout of several shards if the group wants it and it is possible now, or else nil. The shard
 // must be running the whole pipeline, and must have finished any rebuild. NextLayout fails only if a retry may succeed.
 func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
-	if s.group == nil || s.AtLeastOnce || s.Distributed() || s.Unfinished() || s.Last.EndFlush || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
+	if s.group == nil || s.AtLeastOnce || s.Distributed() || s.Unfinished() || s.Last.Operators.EndFlush || s.Last.Sinks.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
 		return nil, nil
 	}
 	shards, version := s.group.Wanted()
@@ -165,7 +165,7 @@ func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
 	case topics.Matches(tp.Topic) && s.Last.Layout.Input[tp.Topic] == nil:
 	case !plan.InShardZero(source):
 		return s.Last.Layout.Reader(tp.Topic, tp.Partition)
-	case s.Last.Position(source, split.ID).Known:
+	case s.Last.Positions.At(source, split.ID).Known:
 		return 0
 	}
 	return -1

@@ -247,22 +247,22 @@ type Splits = map[*dsl.Node][]connectors.Split
 // committed.ErrTopicsChanged.
 func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 	splits := Splits{}
-	s.Last.ForgetSplits(nil) // splits that were gone may have returned
+	s.Last.Positions.ForgetSplits(nil) // splits that were gone may have returned
 	for n, src := range s.Sources {
 		if r, ok := src.(connectors.Resumer); ok {
-			r.Resume(s.Last.PositionsOf(n.Name))
+			r.Resume(s.Last.Positions.Of(n.Name))
 		}
 		if skipping, ok := src.(connector.SkippingSource); ok {
-			skipping.Skip(s.Last.Outdated())
+			skipping.Skip(s.Last.Rewinds.Outdated())
 		}
 		if selecting, ok := src.(connector.SelectingSource); ok && s.Plan.SourceTopics(n).HasPatterns() {
-			selecting.Select(s.Last.Selector(n))
+			selecting.Select(s.Last.Topics.Selector(n))
 		}
 		var err error
 		if splits[n], err = src.Splits(ctx); err != nil {
 			return nil, fmt.Errorf("source %s: list splits: %w", n.Name, connector.SourceError{Source: n.Name, Err: err})
 		}
-		if err := s.Last.AddSplits(n, splits[n]); err != nil {
+		if err := s.Last.Topics.AddSplits(n, splits[n]); err != nil {
 			return nil, err
 		}
 		if topics := s.Plan.SourceTopics(n); topics.HasPatterns() {
@@ -271,7 +271,7 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 		}
 	}
 	if s.Plan.HasPatterns() {
-		s.Progress.AddMatchedTopics(s.Last.MatchedTopics())
+		s.Progress.AddMatchedTopics(s.Last.Topics.Matched())
 	}
 	return splits, nil
 }
@@ -281,7 +281,7 @@ func (s *Shard) trackPositions(splits Splits) {
 	s.Progress.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
 		at := map[connectors.Split]lag.Progress{}
 		for _, split := range splits[n] {
-			at[split] = lag.Progress{Position: s.Last.Position(n, split.ID).Position}
+			at[split] = lag.Progress{Position: s.Last.Positions.At(n, split.ID).Position}
 		}
 		return at
 	})
@@ -297,10 +297,10 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 		checkRewind = s.NewRewindCheck()
 	}
 	return dataflow.Env{
-		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Clocks(), Shard: s.Index,
-		RewindStamp: s.Last.RewindStamp, CheckRewind: checkRewind, CheckStream: s.CheckStream, AcceptGap: s.AcceptGap,
-		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.SinkWatermarks },
-		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy, Spared: s.Last.Spared,
+		Inexact: s.inexact, Unread: &s.unread, Quiet: s.quiet, Clocks: s.Last.Positions.Clocks(), Shard: s.Index,
+		RewindStamp: s.Last.Rewinds.Stamp, CheckRewind: checkRewind, CheckStream: s.CheckStream, AcceptGap: s.AcceptGap,
+		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.Sinks.Watermarks },
+		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.Operators.EmittedBy, Spared: s.Last.Provenance.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, OpenLateTopic: s.lateOpener(),
 		Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes, PacedTo: s.pacedTo(),
@@ -341,8 +341,8 @@ func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][
 	splits := map[*dsl.Node][]dataflow.Split{}
 	for _, f := range s.Plan.Sources {
 		n := f.Head
-		arrival := s.Last.InitialWatermark(n, listed)
-		if s.Plan.Tables[n] && s.Last.IsUnread(n) {
+		arrival := s.Last.Positions.InitialWatermark(n, listed)
+		if s.Plan.Tables[n] && s.Last.Positions.IsUnread(n) {
 			arrival = columnar.MinTime
 		}
 		journals, err := s.Log.RepeatedArrivals(ctx, s.Last, n, listed[n])
@@ -362,19 +362,19 @@ func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][
 			if err != nil {
 				return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, split.ID, connector.SourceError{Source: n.Name, Err: err})
 			}
-			at := s.Last.Position(n, split.ID)
+			at := s.Last.Positions.At(n, split.ID)
 			if !at.Known {
 				at.Watermark = arrival
-				s.Last.BeginAtWatermark(n, split.ID, arrival)
+				s.Last.Positions.BeginAtWatermark(n, split.ID, arrival)
 			}
 			var marks committed.Marks
 			if _, has := s.Sources[n].(connectors.Marker); has {
-				marks = s.Last.MarksOf(n, split.ID)
+				marks = s.Last.Positions.MarksOf(n, split.ID)
 			}
 			splits[n] = append(splits[n], dataflow.Split{
 				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: marks, Arrivals: journals[split.ID],
-				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished, Hold: at.Hold, Newest: s.Last.Newest(n, split.ID),
-				Began: s.Last.FirstWatermark(n, split.ID),
+				Known: at.Known, Superseded: at.Superseded, Finished: at.Finished, Hold: at.Hold, Newest: s.Last.Positions.Newest(n, split.ID),
+				Began: s.Last.Positions.FirstWatermark(n, split.ID),
 			})
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // topic may already have.
 type lateKeys struct {
 	lock   wait.Lock
-	rewind uint64   // see committed.Epoch.LastMovedBack
+	rewind uint64   // see committed.Rewinds.LastMovedBack
 	topic  [16]byte // the topic's ID
 	keys   map[dataflow.LateKey]bool
 }
@@ -27,7 +27,7 @@ type lateKeys struct {
 // late rows needs neither the topic nor rights on it.
 func (s *Shard) lateOpener() func(context.Context) (map[dataflow.LateKey]bool, error) {
 	_, inMemory := s.txn.Log.(*commit.MemoryLog)
-	rewind := s.Last.LastMovedBack()
+	rewind := s.Last.Rewinds.LastMovedBack()
 	needs := s.Rights.needsOf([]plan.Topic{{Name: s.Plan.LateTopic(), Reads: rewind > 0, Writes: true, Own: true}})
 	return func(ctx context.Context) (map[dataflow.LateKey]bool, error) {
 		if inMemory {

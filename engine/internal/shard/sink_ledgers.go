@@ -62,13 +62,13 @@ func (l *ledgers) open(backend *state.Backend) error {
 	for _, n := range l.plan.Graph.Nodes {
 		switch {
 		case plan.KeepsLate(n) && !l.plan.Temporary:
-			l.streams[n] = book.Stream(l.last.StableName(n)+"."+plan.LatePort, 0) // no sink's name has a dot
+			l.streams[n] = book.Stream(l.last.Names.Of(n)+"."+plan.LatePort, 0) // no sink's name has a dot
 		case n.Kind != dsl.Sink, l.plan.Temporary && !l.plan.HoldsTable(n):
 		case n.Table != nil:
-			l.tables[n] = book.Table(l.last.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
+			l.tables[n] = book.Table(l.last.Names.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
 		default:
-			l.streams[n] = book.Stream(l.last.StableName(n), l.last.LedgerSalt(n))
-			if err := l.streams[n].Adopt(l.last.Provisional[l.last.StableName(n)].Known); err != nil {
+			l.streams[n] = book.Stream(l.last.Names.Of(n), l.last.Sinks.LedgerSalt(n))
+			if err := l.streams[n].Adopt(l.last.Sinks.Provisional[l.last.Names.Of(n)].Known); err != nil {
 				return fmt.Errorf("sink %s: %w", n.Name, err)
 			}
 		}
@@ -186,7 +186,7 @@ func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 	if l.plan.Temporary {
 		return l.state.Changed(), l.state.Err()
 	}
-	if changed, err = l.last.RetireProvisional(l.txn.Log); err != nil {
+	if changed, err = l.last.Sinks.RetireProvisional(l.txn.Log); err != nil {
 		return false, err
 	}
 	if err := l.publishOutdated(ctx); err != nil {
@@ -196,7 +196,7 @@ func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
 	}
-	l.last.HasLedgers = !l.book.Empty() || l.sweeping()
+	l.last.Sinks.HasLedgers = !l.book.Empty() || l.sweeping()
 	return changed || written, nil
 }
 
@@ -206,7 +206,7 @@ func (l *ledgers) finalize() {
 		return
 	}
 	l.state.Commit()
-	l.last.Provisional = nil
+	l.last.Sinks.Provisional = nil
 	for n, rows := range l.outdated {
 		l.progress.Node(n).Outdated.Add(rows)
 	}

@@ -16,5 +16,5 @@ func (s *Shard) forgetGoneSplits() {
 			}
 		}
 	}
-	s.Last.ForgetSplits(all)
+	s.Last.Positions.ForgetSplits(all)
 }

@@ -60,7 +60,7 @@ func (s *releasedSplits) advance(acks *dataflow.Acks, due bool) {
 		if !r.Released {
 			continue
 		}
-		r.Watermark = max(r.Watermark, s.last.Position(r.Node, r.Split.ID).WatermarkOrMin())
+		r.Watermark = max(r.Watermark, s.last.Positions.At(r.Node, r.Split.ID).WatermarkOrMin())
 		if !due || r.KeepsWatermark {
 			continue
 		}

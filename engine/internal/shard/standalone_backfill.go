@@ -27,7 +27,7 @@ func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	r := New(o)
 	r.State.Budget = s.State.TemporaryBudget()
 	r.becomePrivate(&commit.DiscardLog{}, s.lease)
-	r.Last.Names = s.Last.Names
+	r.Last.Names.StableNames = s.Last.Names.StableNames
 	r.sinks.All = sinks
 	r.failedRows = redrive.NewFailures()
 	return r

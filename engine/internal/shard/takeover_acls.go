@@ -31,9 +31,9 @@ func (r Rights) check(ctx context.Context, needs access.Needs) error {
 func (r Rights) needs() access.Needs {
 	topics := r.Plan.Topics()
 	for _, n := range r.Plan.Outboxes() {
-		topics = append(topics, plan.Trimmed(r.Plan.OutboxTopic(r.last.StableName(n))))
+		topics = append(topics, plan.Trimmed(r.Plan.OutboxTopic(r.last.Names.Of(n))))
 	}
-	for _, topic := range r.last.MatchedTopics() {
+	for _, topic := range r.last.Topics.Matched() {
 		topics = append(topics, plan.Topic{Name: topic, Reads: true})
 	}
 	if r.last.Layout.Distributed() {

@@ -130,7 +130,7 @@ func (b *Backend) partitions() []int32 {
 func (b *Backend) openStores() (map[*dsl.Node]*keyedState, error) {
 	states := map[*dsl.Node]*keyedState{}
 	for _, n := range b.storeOwners() {
-		name := b.Last.StableName(n)
+		name := b.Last.Names.Of(n)
 		st, err := b.stores().store(name, b.identity())
 		if err != nil {
 			return nil, fmt.Errorf("open state of operator %s: %w", n.Name, err)
@@ -192,7 +192,7 @@ func (b *Backend) storeOwners() []*dsl.Node {
 func (b *Backend) storeNames() map[*dsl.Node]string {
 	names := map[*dsl.Node]string{}
 	for _, n := range b.storeOwners() {
-		names[n] = b.Last.StableName(n)
+		names[n] = b.Last.Names.Of(n)
 	}
 	return names
 }
@@ -237,7 +237,7 @@ func (b *Backend) Attach(ctx context.Context) (err error) {
 // names, to detect early if another process has locked them. renamed means that the guess was wrong, so AdoptEpoch
 // opens the right stores.
 func (b *Backend) AdoptEpoch(renamed bool) error {
-	b.keepsLedgers = b.Last.HasLedgers || b.Plan.FillsLedgers()
+	b.keepsLedgers = b.Last.Sinks.HasLedgers || b.Plan.FillsLedgers()
 	if !renamed {
 		return nil
 	}
@@ -252,7 +252,7 @@ func (b *Backend) Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner 
 	if k := b.states[n]; k != nil {
 		tasks, owner = k.tasks, k.owner
 	}
-	return b.Last.StableName(n), tasks, owner
+	return b.Last.Names.Of(n), tasks, owner
 }
 
 // Entries passes the state of the given operators to put, as changelog records. If operators is nil, it passes all
@@ -263,7 +263,7 @@ func (b *Backend) Entries(operators []*dsl.Node, put committed.RecordFunc) error
 	}
 	for _, n := range operators {
 		for _, t := range b.states[n].tasks {
-			if err := t.View(b.Last.StableName(n)).Entries(put); err != nil {
+			if err := t.View(b.Last.Names.Of(n)).Entries(put); err != nil {
 				return fmt.Errorf("operator %s: write changelog: %w", n.Name, err)
 			}
 		}

@@ -131,7 +131,7 @@ func (b *Backend) tailOf(k *keyedState, starts []int64) ([]statestore.Position, 
 // emptyAt returns the changelog offset from which a restore into an empty store yields a node's state. It is above 0 if
 // the recovery scan has found no state of the node, so that a new operator does not cost a read of the whole changelog.
 func (b *Backend) emptyAt(n *dsl.Node, partition int32) int64 {
-	empty := b.stored != nil && !b.stored[b.Last.StableName(n)] || n == LedgerNode && !b.Last.HasLedgers
+	empty := b.stored != nil && !b.stored[b.Last.Names.Of(n)] || n == LedgerNode && !b.Last.Sinks.HasLedgers
 	if !empty || int(partition) >= len(b.scannedEnds) {
 		return 0
 	}
@@ -170,7 +170,7 @@ func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent,
 
 // CheckpointsCover reports whether the checkpoints hold all that the changelog has lost in the backend's partitions.
 func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.RecoveryScan) (covered bool, err error) {
-	b.keepsLedgers = b.keepsLedgers || b.Last.HasLedgers
+	b.keepsLedgers = b.keepsLedgers || b.Last.Sinks.HasLedgers
 	if err := b.Attach(ctx); err != nil {
 		return false, err
 	}

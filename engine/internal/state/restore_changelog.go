@@ -114,7 +114,7 @@ func (r *restore) applyChangelog(ctx context.Context) error {
 	defer b.Progress.ToRestore.Store(0)
 	announced, checkpointed := began, began
 	err := b.Log.ReadWithOffsets(ctx, b.Plan.ChangelogTopic(), slices.Clone(r.next), func(partition int32, offset int64, key, value []byte) error {
-		if err := b.Last.CheckSplitsTopic(1); err != nil && !b.AtLeastOnce {
+		if err := b.Last.Topics.CheckSplitsTopic(1); err != nil && !b.AtLeastOnce {
 			return err // there is state, but no epoch record
 		}
 		r.next[partition] = offset + 1

@@ -47,7 +47,7 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 	b := &backfill{s.NewBackfill(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last, planned.starts}
 	b.shard.Journals = planned.journals
 	for n, spared := range planned.spared {
-		b.shard.Last.Spare(n, spared)
+		b.shard.Last.Provenance.Spare(n, spared)
 	}
 	splits, err := s.Discover(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 	}
 	for _, f := range b.shard.Plan.Sources {
 		rows := scans[f.Head]
-		if f.Head.Source.Whole && s.Last.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, graph.operators) {
+		if f.Head.Source.Whole && s.Last.Positions.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, graph.operators) {
 			rows = w.newList(s, f.Head) // its rows arrive when the pipeline continues, but its table needs a split's barriers
 		}
 		if rows != nil {
@@ -63,7 +63,7 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfil
 			b.splits[f.Head], err = rows.Splits(ctx)
 			end := committed.SplitState{Watermark: columnar.MinTime}
 			if table := graph.originals[f.Head]; table != nil { // keep the table's watermark, so that the same rows wait for the table
-				end.Watermark = s.Last.SourceWatermark(table, splits[table])
+				end.Watermark = s.Last.Positions.SourceWatermark(table, splits[table])
 			}
 			for _, split := range b.splits[f.Head] {
 				b.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = end
@@ -136,14 +136,14 @@ func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph, collecting []
 
 // addSource decides which splits of a source are replayed, and where each ends.
 func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
-	src, unread := source.(connectors.Replayer), b.last.IsUnread(n)
-	splits := withRetired(n, source, listed[n], b.last.PositionsOf(n.Name))
+	src, unread := source.(connectors.Replayer), b.last.Positions.IsUnread(n)
+	splits := withRetired(n, source, listed[n], b.last.Positions.Of(n.Name))
 	b.splits[n], b.shard.Sources[n] = splits, &backfillSource{src, splits, n.Name, b.starts, b.ends}
-	arrival, reached := b.last.InitialWatermark(n, listed), b.last.SourceWatermark(n, listed[n])
+	arrival, reached := b.last.Positions.InitialWatermark(n, listed), b.last.Positions.SourceWatermark(n, listed[n])
 	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
 	for i, s := range splits {
 		key := committed.SplitKey{Source: n.Name, Split: s.ID}
-		at := b.last.Position(n, s.ID)
+		at := b.last.Positions.At(n, s.ID)
 		if !at.Known {
 			at.Watermark = arrival
 		}
@@ -154,7 +154,7 @@ func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, sou
 		}
 		b.ends[key] = at
 		if m, ok := source.(connectors.Marker); ok {
-			m.ResumeMarks(s.ID, b.last.MarksOf(n, s.ID))
+			m.ResumeMarks(s.ID, b.last.Positions.MarksOf(n, s.ID))
 		}
 		if releases {
 			e, err := src.Extent(ctx, s, at.Position)
@@ -206,7 +206,7 @@ func (b *backfill) bound(ex *dataflow.Execution) {
 		key := committed.SplitKey{Source: source.Name, Split: split}
 		return max(b.ends[key].Watermark, flushAt), b.releasable[key] // other splits never send MaxTime
 	}, func(n *dsl.Node) int64 {
-		if at, known := b.last.EmittedBy(n); known && n.Op.Timing != nil && !b.last.HasEnded(n) {
+		if at, known := b.last.Operators.EmittedBy(n); known && n.Op.Timing != nil && !b.last.Operators.HasEnded(n) {
 			return committed.HoldBack(n.Op.Timing, at)
 		}
 		return columnar.MaxTime
@@ -220,7 +220,7 @@ func (b *backfill) flushWatermark() int64 {
 	to := columnar.MinTime
 	for _, f := range b.shard.Plan.Stages {
 		if timing := f.Head.Op.Timing; timing != nil {
-			if at, known := b.last.EmittedBy(f.Head); known {
+			if at, known := b.last.Operators.EmittedBy(f.Head); known {
 				to = max(to, eventtime.Add(at, timing.Lateness))
 			} else if f.Head.DecidesLate {
 				return columnar.MinTime

@@ -73,7 +73,7 @@ func compareLetters(ctx context.Context, s *shard.Shard, found []*failedRows) er
 	if len(counts) == 0 {
 		return nil
 	}
-	err := deadletter.Unresolved(ctx, s.Client, s.Plan, s.Connector, s.Last.Router().Rereads, func(l *deadletter.Letter) {
+	err := deadletter.Unresolved(ctx, s.Client, s.Plan, s.Connector, s.Last.Rewinds.Router().Rereads, func(l *deadletter.Letter) {
 		for f, c := range counts {
 			switch at := (redrive.Place{Split: l.Split, Offset: l.Offset}); {
 			case l.Node != f.node.Name && (f.node.Was == "" || l.Node != f.node.Was):

@@ -48,13 +48,13 @@ func (p *planner) backfillOf(rebuilt, reloaded []*dsl.Node, listed ...*dsl.Node)
 func (p *planner) oldState() oldState {
 	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, p.lacks}
 	for _, f := range p.plan.Stages {
-		n, as := f.Head, p.last.StableName(f.Head)
+		n, as := f.Head, p.last.Names.Of(f.Head)
 		if s := p.stored[as]; s != nil && s.layout != nil && !p.changelogLost() && p.past.existed(n) && !p.past.interrupted(n) {
 			old.layouts[n] = *s.layout
 		}
-		_, stale := p.last.Verdict(n)
-		stale = stale || slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return !l.Final })
-		old.doubted[n] = stale || p.LostRows || slices.Contains(p.Recorded.Epoch.Lacking, p.last.StableName(n)) || p.last.OutsideVerdict(n).Broken
+		_, stale := p.last.Verdicts.Of(n)
+		stale = stale || slices.ContainsFunc(p.last.Provenance.Losses(n), func(l committed.StateLoss) bool { return !l.Final })
+		old.doubted[n] = stale || p.LostRows || slices.Contains(p.Recorded.Epoch.Lacking, p.last.Names.Of(n)) || p.last.Verdicts.Outside(n).Broken
 	}
 	for n := range p.verdicts {
 		old.doubted[n] = n.Kind == dsl.Source && n.Source.ReplaysAhead

@@ -68,7 +68,7 @@ func (e suppliedEdit) load(t *testing.T) (*plan.Plan, oldState) {
 	if _, err := before.Load(&committed.Recorded{}); err != nil {
 		t.Fatal(err)
 	}
-	log := &committed.Recorded{Epoch: committed.Record{Epoch: 1, Names: before.Names, Fingerprints: before.Fingerprints, UpstreamHashes: map[string]string{}}}
+	log := &committed.Recorded{Epoch: committed.Record{Epoch: 1, Names: before.Names.StableNames, Fingerprints: before.Fingerprints.Next, UpstreamHashes: map[string]string{}}}
 	if f := log.Epoch.Fingerprints; e.released {
 		f.Paths, f.Columns = nil, nil
 		f.Streams = nil

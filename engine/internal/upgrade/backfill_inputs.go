@@ -112,7 +112,7 @@ func (in *inputs) supplyOf(e dsl.Edge) supply {
 }
 
 func (in *inputs) existed(n *dsl.Node) bool {
-	return in.recorded.Names.Owners(dsl.Operator)[in.last.StableName(n)] != ""
+	return in.recorded.Names.Owners(dsl.Operator)[in.last.Names.Of(n)] != ""
 }
 
 // sourceTable decides the feed of an input that gets the raw changes of a table source.
@@ -126,7 +126,7 @@ func (in *inputs) sourceTable(n *dsl.Node, input int) feed {
 		return feed{supply: fromHolder, rows: rows}
 	}
 	own := in.stored(n, input, operator.TableRows, operator.WinningRows)
-	if own == nil || !in.last.SamePath(n, input, in.recorded) {
+	if own == nil || !in.last.Fingerprints.SamePath(n, input, in.recorded) {
 		return feed{}
 	}
 	return in.ownIf(own.Kind == operator.TableRows && in.holdsAll(own, source), own, source)
@@ -141,7 +141,7 @@ func (in *inputs) holderOf(source *dsl.Node) *stateRows {
 	}
 	for _, f := range in.plan.Stages {
 		for input := range f.Head.Inputs {
-			if !in.last.HadWholeTable(f.Head, input, source, in.recorded) {
+			if !in.last.Fingerprints.HadWholeTable(f.Head, input, source, in.recorded) {
 				continue
 			}
 			if rows := in.storedAs(f.Head, input, source.Schema, operator.TableRows); rows != nil && in.holdsAll(rows, source) {
@@ -156,7 +156,7 @@ func (in *inputs) holderOf(source *dsl.Node) *stateRows {
 func (in *inputs) holdsAll(rows *stateRows, source *dsl.Node) bool {
 	join := rows.owner
 	replaced := in.computes(join) && (in.doubted[join] || in.doubted[source])
-	return !replaced && rows.Schema.Equal(rows.schema) && in.last.SameFormat(join, source, in.recorded)
+	return !replaced && rows.Schema.Equal(rows.schema) && in.last.Fingerprints.SameFormat(join, source, in.recorded)
 }
 
 // finalWindows decides the feed of an input that gets a table. A table of windows that is kept no longer has its final
@@ -169,11 +169,11 @@ func (in *inputs) finalWindows(n *dsl.Node, input int) feed {
 		return feed{}
 	}
 	own := in.stored(n, input, operator.TableRows)
-	usable := own != nil && in.last.SamePath(n, input, in.recorded) && in.dropRedefined(own, paths)
+	usable := own != nil && in.last.Fingerprints.SamePath(n, input, in.recorded) && in.dropRedefined(own, paths)
 	switch {
 	case slices.Contains(in.openOnly, n):
 		return in.openWindows(n, own, usable, paths)
-	case !usable || in.last.HasForgotten(n):
+	case !usable || in.last.Operators.HasForgotten(n):
 		return feed{}
 	}
 	var tables []*dsl.Node
@@ -207,8 +207,10 @@ func (in *inputs) openWindows(n *dsl.Node, own *stateRows, usable bool, paths []
 // false if the rows are unusable: such a column does not allow null, or the path from the table uses it.
 func (in *inputs) dropRedefined(rows *stateRows, paths []plan.TablePath) bool {
 	return !slices.ContainsFunc(paths, func(path plan.TablePath) bool {
-		return in.last.Redefined(path.Origin, in.recorded, path.Uses(nil)...) ||
-			!rows.drop(func(name string) bool { return in.last.Redefined(path.Origin, in.recorded, path.Carries(name)) })
+		return in.last.Fingerprints.Redefined(path.Origin, in.recorded, path.Uses(nil)...) ||
+			!rows.drop(func(name string) bool {
+				return in.last.Fingerprints.Redefined(path.Origin, in.recorded, path.Carries(name))
+			})
 	})
 }
 
@@ -226,7 +228,7 @@ func (in *inputs) stream(n *dsl.Node, input int, read bool) feed {
 		from = append(from, e.From)
 	}
 	upstream := plan.Feeding(in.plan.Graph, from...)
-	same := in.last.SameStream(n, input) && !in.doubted[n] && !slices.Contains(from, nil) &&
+	same := in.last.Fingerprints.SameStream(n, input) && !in.doubted[n] && !slices.Contains(from, nil) &&
 		!slices.ContainsFunc(in.rebuilt, func(m *dsl.Node) bool { return upstream[m] })
 	switch own.Kind {
 	case operator.WinningRows: // the selected rows alone cannot reflect the edit for which a rebuild is requested

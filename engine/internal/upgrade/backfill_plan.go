@@ -63,7 +63,7 @@ func (p *planner) planBackfill(ctx context.Context, graph *backfillGraph) (*back
 		return nil, err
 	}
 	b.firstAccepted = func(n *dsl.Node) int64 {
-		if at, known := p.last.EmittedBy(n); known {
+		if at, known := p.last.Operators.EmittedBy(n); known {
 			return at
 		}
 		if slices.Contains(graph.reloaded, n) && n.Op.Timing != nil && plan.Windowed(n) { // no replay shows how far its input has come
@@ -167,7 +167,7 @@ func (b *backfillPlan) findSpared() map[*dsl.Node]*plan.Spared {
 				}
 			}
 		}
-		if was, had := last.Spared(n); had { // a rewind may have opened the spared windows again
+		if was, had := last.Provenance.Spared(n); had { // a rewind may have opened the spared windows again
 			s.Open = max(s.Open, was.Open)
 			if keeps {
 				s.Complete = max(s.Complete, was.Complete)
@@ -187,7 +187,7 @@ func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
 	if n.ByWindow != nil {
 		return max(firstOpen(last, n), leastOfWindows(n, b.finalUntil))
 	}
-	until, known := last.EmittedBy(n)
+	until, known := last.Operators.EmittedBy(n)
 	if !known && b.graph.feeds[n] == nil { // the operator does not run in the backfill
 		return columnar.MinTime
 	}
@@ -197,11 +197,11 @@ func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
 	if until == columnar.MaxTime { // no input is left to give a watermark, but windows without a row yet are not final
 		until = committed.Accepts(n, b.finder.past.highestKnownEventTime(n))
 	}
-	if highest := b.finder.past.highestEventTime(n); slices.Contains(b.graph.operators, n) && last.HasLedgers && highest != columnar.MaxTime {
+	if highest := b.finder.past.highestEventTime(n); slices.Contains(b.graph.operators, n) && last.Sinks.HasLedgers && highest != columnar.MaxTime {
 		// The oldest of several files holds later windows open, but the end of the input has emitted them.
 		until = max(until, committed.Accepts(n, highest))
 	}
-	if was, had := last.Spared(n); had {
+	if was, had := last.Provenance.Spared(n); had {
 		until = max(until, was.Open)
 	}
 	return until
@@ -217,7 +217,7 @@ func (b *backfillPlan) findStarts(whole []*dsl.Node) map[committed.SplitKey]int6
 			if allErrors || b.finder.past.plan.IsTableSource(source) {
 				from = p.first()
 			} else if needed[source] != columnar.MaxTime {
-				from = min(max(p.first(), b.finder.past.last.OffsetBelow(source, p.tp, needed[source])), p.end)
+				from = min(max(p.first(), b.finder.past.last.Positions.OffsetBelow(source, p.tp, needed[source])), p.end)
 			}
 			starts[committed.SplitKey{Source: source.Name, Split: p.split.ID}] = from
 		}
@@ -282,18 +282,18 @@ func describeReads(reads []Reread) string {
 func (b *backfillPlan) record(operators []*dsl.Node, accepted bool) {
 	last := b.finder.past.last
 	for n, s := range b.spared {
-		last.Spare(n, s)
+		last.Provenance.Spare(n, s)
 	}
-	last.EndLosses(operators, b.writesAgain)
+	last.Provenance.EndLosses(operators, b.writesAgain)
 	for _, n := range operators {
 		if gaps := b.incomplete[n]; len(gaps) > 0 && !followsOnly(n) {
 			loss := lossOf(last, n, n, gaps)
 			loss.Accepted = accepted && !slices.Contains(b.graph.reloaded, n)
-			last.AddLoss(n, loss)
+			last.Provenance.AddLoss(n, loss)
 		}
 	}
 	for _, n := range operators {
-		last.GiveUpInputs(n, func(in committed.Input) bool {
+		last.Provenance.GiveUpInputs(n, func(in committed.Input) bool {
 			inputs := b.graph.node(n).Inputs
 			if in.Index != committed.AnyInput {
 				inputs = inputs[min(in.Index, len(inputs)-1):][:1]
@@ -327,7 +327,7 @@ func (b *backfillPlan) reindex(backfill *committed.Epoch) {
 	for source, r := range b.finder.replays {
 		for _, p := range r.partitions {
 			if b.starts[committed.SplitKey{Source: source.Name, Split: p.split.ID}] == p.origin && p.holes.End == 0 {
-				b.finder.past.last.Reindex(source, p.tp, backfill)
+				b.finder.past.last.Positions.Reindex(source, p.tp, &backfill.Positions)
 			}
 		}
 	}

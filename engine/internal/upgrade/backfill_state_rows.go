@@ -66,7 +66,7 @@ func (in *inputs) storedAs(n *dsl.Node, input int, schema *columnar.Schema, kind
 // redefines reports whether a table of windows on some edges now computes a column in another way.
 func (in *inputs) redefines(edges []dsl.Edge, column string) bool {
 	return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool {
-		return in.last.Redefined(path.Origin, in.recorded, path.Carries(column))
+		return in.last.Fingerprints.Redefined(path.Origin, in.recorded, path.Carries(column))
 	})
 }
 
@@ -112,8 +112,8 @@ func (l *stateRows) keepFinal(path plan.TablePath, last *committed.Epoch) bool {
 	if start < 0 || table.Op.Timing.FirstStart == nil { // sessions do not close in the order of their starts
 		return false
 	}
-	open, known := last.EmittedBy(table)
-	ended := last.HasEnded(table)
+	open, known := last.Operators.EmittedBy(table)
+	ended := last.Operators.HasEnded(table)
 	l.keep = func(b *columnar.Batch, row int) bool {
 		return ended || known && arrow.GetValues[int64](b.Cols[start].Data(), 1)[row] < open
 	}

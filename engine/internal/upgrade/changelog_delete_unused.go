@@ -17,11 +17,11 @@ import (
 // left. Its epochs record the present file, so all remaining state must fit that file. If it fails, the next take-over
 // deletes the rest.
 func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
-	s, names := storeOf(sh), slices.Clone(sh.Last.Dropped)
+	s, names := storeOf(sh), slices.Clone(sh.Last.Names.Dropped)
 	if len(names) == 0 {
 		return nil
 	}
-	if sh.Last.HasLedgers { // an earlier release has filled the ledgers again since a rewind
+	if sh.Last.Sinks.HasLedgers { // an earlier release has filled the ledgers again since a rewind
 		names = slices.DeleteFunc(names, func(as string) bool { return as == state.LedgerNode.Name })
 	}
 	err := s.write(ctx, func(put committed.RecordFunc) error {

@@ -109,7 +109,7 @@ func (s store) rebuilt(planned *backfillPlan, backfill *shard.Shard, accepted bo
 			for _, n := range operators {
 				s.commits.Last.Rebuilt(n)
 				if graph.replaysStream(n) {
-					s.commits.Last.Backfilled(n, backfill.Reached()[graph.node(n)].Watermark)
+					s.commits.Last.Operators.Backfilled(n, backfill.Reached()[graph.node(n)].Watermark)
 				}
 			}
 			return s.recordMisses(backfill, computed)
@@ -129,7 +129,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 		entries: func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) },
 		prepare: func() error {
 			if len(operators) > 0 {
-				last.Dropped = append(last.Dropped, state.LedgerNode.Name)
+				last.Names.Dropped = append(last.Names.Dropped, state.LedgerNode.Name)
 			}
 			r.recordGaps()
 			r.recordArrivals()
@@ -150,7 +150,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 // recordMisses makes the open epoch record what each computed operator lacks because rows failed in the backfill.
 func (s store) recordMisses(backfill *shard.Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
-		if err := s.commits.Last.WriteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {
+		if err := s.commits.Last.Rewinds.WriteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,7 @@ import "fmt"
 // checkChangefeeds refuses the run if a source that an earlier release read by itself is now part of a changefeed,
 // which cannot continue from that source's position.
 func (p *planner) checkChangefeeds() error {
-	switch separate, together := p.last.SeparateSources(); {
+	switch separate, together := p.last.Positions.SeparateSources(); {
 	case len(separate) == 0:
 		return nil
 	case together:

@@ -25,7 +25,7 @@ func (p *planner) planCopies() (all []OperatorState) {
 		switch tables := copies.TablesToRebuild(n, p.asked.Rebuild, p.policy.rebuilds(n.Name)); {
 		case s.Sink && slices.Contains(p.asked.Rebuild, n.Name):
 			s.Reason = "it takes over the tables in its target that something else has filled, and replaces their rows"
-		case s.Sink || p.last.IsUnread(n):
+		case s.Sink || p.last.Positions.IsUnread(n):
 			continue
 		case tables == nil:
 			s.Fate, s.Reason = StateKept, "it continues from its position, and reads the tables that are new or that a sink lacks"

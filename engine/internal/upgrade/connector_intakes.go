@@ -24,7 +24,7 @@ var errEnough = errors.New("enough records were counted")
 // planIntakes returns the removed sources that have unread records.
 func (p *planner) planIntakes(ctx context.Context) (all []OperatorState, err error) {
 	last := &p.Recorded.Epoch
-	for _, as := range p.last.RemovedIntakes(last) {
+	for _, as := range p.last.Names.RemovedIntakes(last) {
 		name := cmp.Or(last.Names.Owners(dsl.Source)[as], as)
 		s := OperatorState{Operator: name, Source: true, Fate: StateLost, Reason: "its intake has records that were acknowledged but not read", stableName: as}
 		if s.Entries, err = p.countUnread(ctx, as); err != nil {
@@ -64,7 +64,7 @@ func (p *planner) countUnread(ctx context.Context, as string) (count int, err er
 // retireIntakes deletes the unread records that --drop-state has discarded. The topics stay: until an epoch has
 // committed, the previous version must be able to run again.
 func (p *planner) retireIntakes(ctx context.Context, s *shard.Shard, found []OperatorState) error {
-	for _, as := range p.last.RemovedIntakes(&p.Recorded.Epoch) {
+	for _, as := range p.last.Names.RemovedIntakes(&p.Recorded.Epoch) {
 		tp := client.TopicPartition{Topic: p.plan.IntakeTopic(as)}
 		if i := slices.IndexFunc(found, func(o OperatorState) bool { return o.Source && o.stableName == as }); i >= 0 {
 			ends, err := s.Client.ListOffsets(ctx, client.HighWatermark, tp)

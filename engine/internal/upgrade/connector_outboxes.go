@@ -19,7 +19,7 @@ import (
 func (p *planner) planOutboxes() (all []OperatorState) {
 	last, sinks := &p.Recorded.Epoch, map[string]*dsl.Node{}
 	for _, n := range p.plan.Outboxes() {
-		sinks[p.last.StableName(n)] = n
+		sinks[p.last.Names.Of(n)] = n
 	}
 	for _, as := range slices.Sorted(maps.Keys(last.Outboxes)) {
 		box := last.Outboxes[as]

@@ -25,7 +25,7 @@ func outdatedReading(p past, source *dsl.Node) string {
 		return ""
 	}
 	for key, at := range p.recorded.Splits {
-		if key.Source == p.last.StableName(source) {
+		if key.Source == p.last.Names.Of(source) {
 			if renewed, how := source.Source.Outdated(at.Position); renewed != nil {
 				return how
 			}

@@ -67,7 +67,7 @@ func (r *renewal) add(ctx context.Context, s *shard.Shard, sources map[*dsl.Node
 // move passes each position of a source to the function to, which returns the new position, or nil to keep the
 // position.
 func (r *renewal) move(n *dsl.Node, to func(split string, position []byte) ([]byte, error)) error {
-	for split, position := range r.last.PositionsOf(n.Name) {
+	for split, position := range r.last.Positions.Of(n.Name) {
 		key := committed.SplitKey{Source: n.Name, Split: split}
 		if moved, ok := r.positions[key]; ok {
 			position = moved.Position
@@ -79,7 +79,7 @@ func (r *renewal) move(n *dsl.Node, to func(split string, position []byte) ([]by
 			return fmt.Errorf("source %s: %w", n.Name, err)
 		}
 		if next != nil {
-			r.positions[key] = dataflow.SplitReport{Node: n, Split: connectors.Split{ID: split}, Position: next, Watermark: r.last.Position(n, split).WatermarkOrMin()}
+			r.positions[key] = dataflow.SplitReport{Node: n, Split: connectors.Split{ID: split}, Position: next, Watermark: r.last.Positions.At(n, split).WatermarkOrMin()}
 		}
 	}
 	return nil
@@ -102,7 +102,7 @@ func (r *renewal) followReplays(b *backfill) error {
 			continue
 		}
 		err := r.move(n, func(split string, position []byte) ([]byte, error) {
-			if last := b.shard.Last.Position(n, split).Position; last != nil {
+			if last := b.shard.Last.Positions.At(n, split).Position; last != nil {
 				return c.Replayed(position, last)
 			}
 			return nil, nil
@@ -118,7 +118,7 @@ func (r *renewal) followReplays(b *backfill) error {
 // splits, which that epoch must commit.
 func (r *renewal) finish() []dataflow.SplitReport {
 	for n := range r.stale {
-		r.last.SetOutsideVerdict(n, connectors.Verdict{})
+		r.last.Verdicts.SetOutside(n, connectors.Verdict{})
 	}
 	return slices.Collect(maps.Values(r.positions))
 }

@@ -46,7 +46,7 @@ func (p *planner) verify(ctx context.Context) {
 		if errs[i] != nil {
 			p.unverified = append(p.unverified, p.plan.Graph.Hide(fmt.Sprintf("%s %s: could not verify the other side: %v", n.Kind, n.Name, errs[i])))
 		}
-		if v := worse(p.last.OutsideVerdict(n), found[i]); v.Reason != "" && p.isVerifiable(n) {
+		if v := worse(p.last.Verdicts.Outside(n), found[i]); v.Reason != "" && p.isVerifiable(n) {
 			v.Reason = p.plan.Graph.Hide(v.Reason)
 			p.verdicts[n] = v
 		}
@@ -62,13 +62,13 @@ func (p *planner) verify(ctx context.Context) {
 // isVerifiable reports whether a node can have a verdict. A sink with a new target has none.
 func (p *planner) isVerifiable(n *dsl.Node) bool {
 	if n.Kind == dsl.Sink && n.Sink.Outbox != nil {
-		return p.Recorded.Epoch.Outboxes[p.last.StableName(n)].Shape.Target == committed.ShapeOf(n).Target
+		return p.Recorded.Epoch.Outboxes[p.last.Names.Of(n)].Shape.Target == committed.ShapeOf(n).Target
 	}
 	return n.Kind == dsl.Source && n.Source.Continuity != nil
 }
 
 func (p *planner) verifySource(ctx context.Context, n *dsl.Node) (all connectors.Verdict, _ error) {
-	for _, position := range p.last.PositionsOf(n.Name) {
+	for _, position := range p.last.Positions.Of(n.Name) {
 		if position == nil {
 			continue
 		}
@@ -82,7 +82,7 @@ func (p *planner) verifySource(ctx context.Context, n *dsl.Node) (all connectors
 }
 
 func (p *planner) verifySink(ctx context.Context, n *dsl.Node) (all connectors.Verdict, _ error) {
-	as := p.last.StableName(n)
+	as := p.last.Names.Of(n)
 	box := p.Recorded.Epoch.Outboxes[as]
 	for i, at := range box.Partitions {
 		d, err := outbox.Delivered(ctx, p.client, client.TopicPartition{Topic: p.plan.OutboxTopic(as), Partition: int32(i)}, &box, at)
@@ -124,7 +124,7 @@ func worse(a, b connectors.Verdict) connectors.Verdict {
 // isNewlyBroken reports whether a node is irreversibly broken, and no commit records that yet.
 func (p *planner) isNewlyBroken(n *dsl.Node) bool {
 	v := p.verdicts[n]
-	return v.Broken && !v.Reversible && !p.last.OutsideVerdict(n).Broken
+	return v.Broken && !v.Reversible && !p.last.Verdicts.Outside(n).Broken
 }
 
 // verifyPreview is verify for a planner beside which a worker may be running. The external system can then be ahead of
@@ -179,7 +179,7 @@ func (p *planner) dismisses(n *dsl.Node) bool {
 
 // needsAction reports whether a verdict keeps the pipeline from simply continuing.
 func (p *planner) needsAction(n *dsl.Node) bool {
-	return n.Kind == dsl.Operator && p.last.OutsideVerdict(n).Broken || p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n) || p.dismisses(n)
+	return n.Kind == dsl.Operator && p.last.Verdicts.Outside(n).Broken || p.verdicts[n].Broken || p.verdicts[n].Reason != "" && p.remedyRequested(n) || p.dismisses(n)
 }
 
 // postponeVerdicts sets the verdicts aside while no state can change, because other shards are running or an operator
@@ -214,7 +214,7 @@ func (p *planner) staleState(n *dsl.Node) OperatorState {
 func (p *planner) recordVerdicts(found []OperatorState) {
 	for _, n := range p.plan.Outboxes() {
 		if !p.isVerifiable(n) {
-			p.last.SetOutsideVerdict(n, connectors.Verdict{})
+			p.last.Verdicts.SetOutside(n, connectors.Verdict{})
 		}
 	}
 	for _, n := range p.staleNodes() {
@@ -225,9 +225,9 @@ func (p *planner) recordVerdicts(found []OperatorState) {
 		if s.Fate == StateDoubtful {
 			p.logger.Warn(fmt.Sprintf("%s %s: %s", n.Kind, n.Name, s.Why()))
 			if p.dismisses(n) {
-				p.last.SetOutsideVerdict(n, connectors.Verdict{})
+				p.last.Verdicts.SetOutside(n, connectors.Verdict{})
 			} else if !p.verdicts[n].Reversible {
-				p.last.SetOutsideVerdict(n, p.verdicts[n])
+				p.last.Verdicts.SetOutside(n, p.verdicts[n])
 			}
 		} else if s.Sink {
 			p.restartSink(n, s.refresh != nil && listsRows(n))

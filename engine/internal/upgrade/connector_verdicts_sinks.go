@@ -34,8 +34,8 @@ func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
 //
 // A doubtful sink keeps its UID, by which the target still recognizes the deliveries of a replaced worker.
 func (p *planner) restartSink(n *dsl.Node, rewritten bool) {
-	p.last.SetOutsideVerdict(n, connectors.Verdict{})
+	p.last.Verdicts.SetOutside(n, connectors.Verdict{})
 	if p.verdicts[n].Broken {
-		p.RestartOutbox(p.last.StableName(n), !rewritten)
+		p.RestartOutbox(p.last.Names.Of(n), !rewritten)
 	}
 }

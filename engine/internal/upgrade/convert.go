@@ -151,7 +151,7 @@ func (w *Work) replacements(last *committed.Epoch) (all []replacement) {
 			entries:   func(put committed.RecordFunc) error { return c.state.Entries([]*dsl.Node{c.as}, put) },
 			prepare: func() error {
 				if c.conversion != nil {
-					last.Converted(c.node)
+					last.Fingerprints.Converted(c.node)
 					c.recordLoss(last, c.lack)
 				}
 				return nil

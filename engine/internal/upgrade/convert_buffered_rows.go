@@ -16,7 +16,7 @@ import (
 // unfitHolders returns the operators that hold rows of an aggregate's stream, and cannot use them as they are.
 func (p *planner) unfitHolders(n *dsl.Node) (holders []*dsl.Node) {
 	for _, behind := range p.plan.KeyedFrom(n) {
-		stored, lack := p.stored[p.last.StableName(behind)], p.lacks[behind]
+		stored, lack := p.stored[p.last.Names.Of(behind)], p.lacks[behind]
 		if n.Table != nil || behind == n || stored.entries() == 0 || p.policy.drops(behind.Name) && !p.rebuildRequested(behind) {
 			continue
 		}

@@ -58,7 +58,7 @@ func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (a
 		if !MayHaveLateCalls(n) {
 			continue
 		}
-		recorded := last.LateCalls(n)
+		recorded := last.Provenance.LateCalls(n)
 		for id, rule := range recorded {
 			if policy.AcceptGap && mayLiftMasks(g, last, n) {
 				rule = operator.Accepted
@@ -71,7 +71,7 @@ func KnownLateCalls(g *dsl.Graph, last *committed.Epoch, policy *StatePolicy) (a
 				chosen = chosen || recorded[call.ID] == ""
 			}
 		}
-		edited = edited || last.LayoutChanged(n)
+		edited = edited || last.Fingerprints.LayoutChanged(n)
 	}
 	return all, chosen || !edited || len(policy.Rebuild) == 0
 }
@@ -150,18 +150,18 @@ func (p *planner) checkLateCalls(found []OperatorState) error {
 // recordCalls makes the next epoch record the late calls that the graph was planned with.
 func (p *planner) recordCalls() {
 	for _, f := range p.plan.Stages {
-		p.last.SetCalls(f.Head, callsOf(f.Head))
+		p.last.Provenance.SetCalls(f.Head, callsOf(f.Head))
 		if p.policy.AcceptGap && slices.ContainsFunc(callsOf(f.Head), func(call operator.Call) bool { return call.Late == operator.Masked }) {
 			p.logger.Warn(fmt.Sprintf("--accept-gap leaves the nulls in the new columns of %s: it works only after all workers were stopped, and unless another operator reads its early results", f.Head.Name))
 		}
 	}
 	for _, sink := range p.plan.TableSinks() { // a loss ends when the sink no longer has its columns
-		was := p.last.Losses(sink)
+		was := p.last.Provenance.Losses(sink)
 		now := slices.DeleteFunc(slices.Clone(was), func(l committed.StateLoss) bool {
 			return l.Columns != nil && !slices.ContainsFunc(l.Columns, func(name string) bool { return sink.Schema.Index(name) >= 0 })
 		})
 		if len(now) < len(was) {
-			p.last.SetLosses(sink, now)
+			p.last.Provenance.SetLosses(sink, now)
 		}
 	}
 }

@@ -41,7 +41,7 @@ type conversion struct {
 
 // conversionOf returns the conversion that an operator's state needs, or nil if it needs none or allows none.
 func conversionOf(p *planner, n *dsl.Node) *conversion {
-	stored, calls := p.stored[p.last.StableName(n)], operator.CallStateOf(n.Op)
+	stored, calls := p.stored[p.last.Names.Of(n)], operator.CallStateOf(n.Op)
 	switch {
 	case calls == nil || stored == nil || stored.layout == nil || whyUnreadable(n.Op, stored.layout) == "":
 		return nil
@@ -71,8 +71,8 @@ func mayHaveFinalWindows(p past, n *dsl.Node) bool {
 // hasFormerWindows reports whether windows with the bounds of an earlier grid may still be open. Only an operator with
 // the same state layout can recognize them.
 func hasFormerWindows(p past, n *dsl.Node) bool {
-	latest, recorded := p.recorded.Epoch.FormerGrids[p.last.StableName(n)]
-	open, known := p.last.EmittedBy(n)
+	latest, recorded := p.recorded.Epoch.FormerGrids[p.last.Names.Of(n)]
+	open, known := p.last.Operators.EmittedBy(n)
 	return recorded && (!known || open <= eventtime.Add(latest, 2*n.Op.Timing.Reach))
 }
 
@@ -200,8 +200,8 @@ func replaysSameRows(p *planner, n *dsl.Node) bool {
 			return false
 		}
 	}
-	lacksRows := slices.ContainsFunc(p.last.Losses(n), func(l committed.StateLoss) bool { return l.Columns == nil })
-	return p.Recorded.Epoch.UpstreamHashes[p.last.StableName(n)] != "" && p.past.staleReason(n) == "" && !lacksRows && !p.LostRows
+	lacksRows := slices.ContainsFunc(p.last.Provenance.Losses(n), func(l committed.StateLoss) bool { return l.Columns == nil })
+	return p.Recorded.Epoch.UpstreamHashes[p.last.Names.Of(n)] != "" && p.past.staleReason(n) == "" && !lacksRows && !p.LostRows
 }
 
 // These texts tell the user what becomes of a column that is added when some input is gone.
@@ -324,11 +324,11 @@ func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reop
 	if i >= 0 {
 		converted := operators[i].conversion
 		c.edited = converted.edit.ChangesResults()
-		if c.was.Keys == p.last.KeysUnder(c.sink, converted.stored) {
+		if c.was.Keys == p.last.Fingerprints.KeysUnder(c.sink, converted.stored) {
 			c.was.Keys = c.now.Keys
 		}
 	}
-	edited := i >= 0 || follows || p.last.RearrangesColumns(c.table, c.sink) && !p.refreshRequested(c)
+	edited := i >= 0 || follows || p.last.Fingerprints.RearrangesColumns(c.table, c.sink) && !p.refreshRequested(c)
 	intact := c.was.Keys == c.now.Keys && c.was.Rows != committed.Refreshing && !c.discarded && !c.trimmed && c.verdict == ""
 	return edited && intact && plan.IsWindowTable(c.table)
 }
@@ -341,7 +341,7 @@ func (c *sinkChange) onlyColumns(p *planner, operators []OperatorState) *convers
 	}
 	edit := operators[i].conversion
 	direct := !slices.ContainsFunc(plan.PathTo(c.sink.Inputs[0][0]).Edges[1:], func(e dsl.Edge) bool { return !strings.HasPrefix(e.From.Name, c.table.Name+".") })
-	if !direct || c.was.Rows == committed.Refreshing || c.was.Keys != p.last.KeysUnder(c.sink, edit.stored) {
+	if !direct || c.was.Rows == committed.Refreshing || c.was.Keys != p.last.Fingerprints.KeysUnder(c.sink, edit.stored) {
 		return nil
 	}
 	return edit
@@ -365,7 +365,7 @@ func (c *conversion) recordLoss(last *committed.Epoch, lack operator.Lack) {
 	if len(c.columns()) == 0 || lack == operator.LacksNothing && !plan.IsWindowTable(n) {
 		return
 	}
-	if open, known := last.EmittedBy(n); known && plan.Windowed(n) {
+	if open, known := last.Operators.EmittedBy(n); known && plan.Windowed(n) {
 		until = max(until, eventtime.Sub(open, 1)) // final results lack the columns
 	}
 	if lack == operator.LacksStored || lack == operator.LacksUnreplayed && (c.replay == nil || c.reach == columnar.MinTime) {
@@ -375,8 +375,8 @@ func (c *conversion) recordLoss(last *committed.Epoch, lack operator.Lack) {
 	if lack == operator.LacksNothing { // the loss's date comes from the final windows, not from a gap
 		cause = "it was added later, when the earlier windows were final"
 	}
-	loss := last.NewLoss(n, cause, firstComplete(n, until))
+	loss := last.Provenance.NewLoss(n, cause, firstComplete(n, until))
 	loss.Columns, loss.Final = c.columns(), lack == operator.LacksNothing
 	loss.Accepted = !loss.Final && c.added[0].Late == operator.Accepted
-	last.AddLoss(n, loss)
+	last.Provenance.AddLoss(n, loss)
 }

@@ -67,7 +67,7 @@ func reachOf(gaps []gap) int64 {
 
 // lossOf returns the loss that a node has if gaps reach the input of an operator.
 func lossOf(last *committed.Epoch, n, operator *dsl.Node, gaps []gap) committed.StateLoss {
-	loss := last.NewLoss(n, causeOf(gaps), firstComplete(operator, reachOf(gaps)))
+	loss := last.Provenance.NewLoss(n, causeOf(gaps), firstComplete(operator, reachOf(gaps)))
 	var topics []string
 	for _, g := range gaps {
 		if g.topics == nil {
@@ -165,7 +165,7 @@ func (f *gapFinder) edgeGaps(e dsl.Edge) (gaps []gap) {
 
 // earlierVersionGaps returns a gap if a replay would not give the final windows that a kept operator has emitted.
 func (f *gapFinder) earlierVersionGaps(n *dsl.Node) []gap {
-	at, known := f.past.last.EmittedBy(n)
+	at, known := f.past.last.Operators.EmittedBy(n)
 	if !known || !f.graph.replaysFinals(n) || f.past.staleReason(n) == "" {
 		return nil
 	}
@@ -181,10 +181,10 @@ func (f *gapFinder) contradictsReaders(table *dsl.Node) bool {
 // lastReplayed returns the highest event time of an operator's results that come from the replay. The open windows
 // of a table that is kept come from its state.
 func (f *gapFinder) lastReplayed(n *dsl.Node) int64 {
-	if !f.graph.replaysFinals(n) || plan.TimingOf(n).FirstStart == nil || f.past.last.HasEnded(n) {
+	if !f.graph.replaysFinals(n) || plan.TimingOf(n).FirstStart == nil || f.past.last.Operators.HasEnded(n) {
 		return columnar.MaxTime
 	}
-	at, known := f.past.last.EmittedBy(n)
+	at, known := f.past.last.Operators.EmittedBy(n)
 	if !known || eventtime.Time(at).IsZero() {
 		return columnar.MaxTime
 	}
@@ -200,7 +200,7 @@ func (f *gapFinder) isReplayed(edges ...dsl.Edge) bool {
 
 // formerGaps returns the gaps of the sources that no longer feed an input of a node.
 func formerGaps(p past, n *dsl.Node, input int) (gaps []gap) {
-	for _, in := range p.last.FormerInputs(n) {
+	for _, in := range p.last.Provenance.FormerInputs(n) {
 		if in.Index != committed.AnyInput && min(in.Index, len(n.Inputs)-1) != input {
 			continue
 		}

@@ -70,7 +70,7 @@ func (f *gapFinder) arrivalGaps(node *dsl.Node, edges []dsl.Edge) (gaps []gap) {
 		case !feeds || node.Op.Class != operators.Arrival || source.EventTime == nil || !source.EventTime.Arrival:
 		case f.replays[source].repeatsArrivals:
 		case !f.past.plan.IsTableSource(source):
-			lost := arrivalGap(f.past.plan, source, f.past.last.HighestRead(f.past.recorded, source))
+			lost := arrivalGap(f.past.plan, source, f.past.last.Provenance.HighestRead(f.past.recorded, source))
 			lost.unreadable = true
 			gaps = append(gaps, lost)
 		case slices.Contains(node.StampedBy, source.Name):
@@ -131,5 +131,5 @@ func (r *rewind) recordArrivals() {
 			journals[c.tp] = c.arrivals
 		}
 	}
-	r.last.RepeatArrivals(journals)
+	r.last.Rewinds.RepeatArrivals(journals)
 }

@@ -43,11 +43,11 @@ func discardOf(p past, c *conversion) discard {
 	}
 	removed, added := c.edit.Removed(), c.edit.Added()
 	d := discard{text: "the values of " + strings.Join(removed, ", ") + " are discarded from its state"}
-	as := p.last.StableName(c.node)
+	as := p.last.Names.Of(c.node)
 	recorded := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{})
-	was, now := recorded.Columns[as], p.last.Fingerprints.Columns[as]
+	was, now := recorded.Columns[as], p.last.Fingerprints.Next.Columns[as]
 	if was == nil || c.node.PartOf != "" { // the columns of a part are not the user's
-		gone := func(name string) bool { return !slices.Contains(p.last.Fingerprints.Selected[as], name) }
+		gone := func(name string) bool { return !slices.Contains(p.last.Fingerprints.Next.Selected[as], name) }
 		d.replaced = len(added) > 0 || recorded.Selected[as] != nil && !slices.ContainsFunc(recorded.Selected[as], gone)
 		return d
 	}
@@ -121,7 +121,7 @@ func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 		return firstKept(n, layout)
 	}
 	if plan.DropsFinalWindows(n) {
-		if key := operator.LayoutGroups(layout); p.last.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
+		if key := operator.LayoutGroups(layout); p.last.Operators.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
 			return columnar.MaxTime
 		}
 		return columnar.MinTime
@@ -171,7 +171,7 @@ func (r *rebuildPlanner) isOnlyCopy(ctx context.Context, s *OperatorState) (bool
 	if _, bounded := reachOfLayout(layout.Text); bounded {
 		return false, nil
 	}
-	for name := range committed.RemovedSources(p.Recorded, p.last.Names) {
+	for name := range committed.RemovedSources(p.Recorded, p.last.Names.StableNames) {
 		if p.past.queryOf(name) == "" {
 			return true, nil
 		}

@@ -26,7 +26,7 @@ const hasForgotten = "it has forgotten its final windows, and must now keep them
 // needsForgottenWindows reports whether an operator has forgotten final windows that it must keep under the present
 // file.
 func (p past) needsForgottenWindows(n *dsl.Node) bool {
-	return p.last.HasForgotten(n) && !plan.DropsFinalWindows(n)
+	return p.last.Operators.HasForgotten(n) && !plan.DropsFinalWindows(n)
 }
 
 // readerDecided reports whether --rebuild-state or --drop-state names an operator downstream of n, so that n needs no
@@ -38,7 +38,7 @@ func (r *rebuildPlanner) readerDecided(n *dsl.Node) bool {
 
 // lacksFinals reports whether an operator is keyed by the window, and its state may lack final windows.
 func (p past) lacksFinals(n *dsl.Node) bool {
-	return plan.DropsFinalWindows(n) || n.ByWindow != nil && p.last.HasForgotten(n)
+	return plan.DropsFinalWindows(n) || n.ByWindow != nil && p.last.Operators.HasForgotten(n)
 }
 
 // onlyForgotten reports whether a gap reaches no window that an operator still has.
@@ -48,7 +48,7 @@ func (p past) onlyForgotten(n *dsl.Node, g gap) bool {
 
 // firstOpen returns the start of the first window that is not final, for an operator with dsl.ByWindow.
 func firstOpen(last *committed.Epoch, n *dsl.Node) int64 {
-	at, known := last.EmittedByWindows(n)
+	at, known := last.Operators.EmittedByWindows(n)
 	if !known {
 		return columnar.MinTime
 	}
@@ -100,10 +100,10 @@ func (f *gapFinder) openOnlyGap(n *dsl.Node) gap {
 	open := firstOpen(f.past.last, n)
 	for i, feed := range f.graph.feeds[n] {
 		for _, path := range plan.PathsTo(n.Inputs[i]...) {
-			if at, known := f.past.last.EmittedBy(path.Origin); known && feed.supply == fromOpen { // one input can be ahead
+			if at, known := f.past.last.Operators.EmittedBy(path.Origin); known && feed.supply == fromOpen { // one input can be ahead
 				open = max(open, plan.WindowStart(n, at))
 			}
-			if f.past.last.HasEnded(path.Origin) && feed.supply == fromOpen {
+			if f.past.last.Operators.HasEnded(path.Origin) && feed.supply == fromOpen {
 				open = max(open, eventtime.Add(f.past.highestEventTime(path.Origin), 1))
 			}
 		}

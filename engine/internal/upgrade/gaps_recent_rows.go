@@ -33,7 +33,7 @@ func suppressesFor(n *dsl.Node) int64 {
 
 // replaysKeptRows reports whether a backfill gives a filter by the clock all rows that its state holds.
 func (b *backfillPlan) replaysKeptRows(n *dsl.Node) bool {
-	at, known := b.finder.past.last.EmittedBy(n)
+	at, known := b.finder.past.last.Operators.EmittedBy(n)
 	layout, hasState := b.graph.layouts[n]
 	return plan.FiltersByClock(n) && known && hasState && len(b.unreadable(n)) == 0 &&
 		reachOf(b.allGapsOf(n)) < plan.FirstKept(n, layout.Text, at)

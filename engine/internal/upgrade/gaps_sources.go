@@ -122,7 +122,7 @@ func (all *replays) of(ctx context.Context, n *dsl.Node) (*replay, error) {
 	r := &replay{Reread: Reread{Source: n.Name, ahead: n.Source.ReplaysAhead}, watermark: columnar.MaxTime}
 	err := all.inspect(ctx, n, source, r)
 	if errors.Is(err, connectors.ErrNoReplay) {
-		lost := newGap(fmt.Sprintf("source %s %v", n.Name, err), all.last.HighestRead(all.recorded, n))
+		lost := newGap(fmt.Sprintf("source %s %v", n.Name, err), all.last.Provenance.HighestRead(all.recorded, n))
 		lost.unreadable = true
 		r.gaps = []gap{lost}
 	} else if err != nil {
@@ -143,7 +143,7 @@ func (all *replays) inspect(ctx context.Context, n *dsl.Node, source connectors.
 	}
 	positions := map[string][]byte{}
 	for k, at := range all.recorded.Splits {
-		if k.Source == all.last.StableName(n) && k.Split != plan.AllSplits {
+		if k.Source == all.last.Names.Of(n) && k.Split != plan.AllSplits {
 			positions[k.Split] = at.Position
 		}
 	}
@@ -169,7 +169,7 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 	asked := map[string]bool{}
 	for i, s := range splits {
 		asked[s.ID] = true
-		key := committed.SplitKey{Source: all.last.StableName(n), Split: s.ID}
+		key := committed.SplitKey{Source: all.last.Names.Of(n), Split: s.ID}
 		if m, ok := source.(connectors.Marker); ok {
 			m.ResumeMarks(s.ID, all.recorded.MarksOf(key))
 		}
@@ -205,7 +205,7 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 		r.retired.remedy = "let its path match them again"
 	}
 	for _, id := range slices.Sorted(maps.Keys(positions)) {
-		if at := all.recorded.Splits[committed.SplitKey{Source: all.last.StableName(n), Split: id}]; !asked[id] && at.Position != nil && !n.Source.Whole && !n.Source.ReplaysAhead {
+		if at := all.recorded.Splits[committed.SplitKey{Source: all.last.Names.Of(n), Split: id}]; !asked[id] && at.Position != nil && !n.Source.Whole && !n.Source.ReplaysAhead {
 			r.gaps = append(r.gaps, newGap(fmt.Sprintf("source %s no longer has its split %s", n.Name, id), highestAt(n, at)))
 		}
 	}
@@ -273,9 +273,9 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 		if p.holes, err = all.findHoles(ctx, n, p); err != nil {
 			return err
 		}
-		p.ahead = all.last.CompactionAhead(p.tp, p.end)
+		p.ahead = all.last.Rewinds.CompactionAhead(p.tp, p.end)
 	}
-	r.gaps = topicGaps(n, r.partitions, all.plan.IsTableSource(n), all.last)
+	r.gaps = topicGaps(n, r.partitions, all.plan.IsTableSource(n), &all.last.Positions)
 	if unknownOrigin {
 		g := newGap(fmt.Sprintf("source %s began with `start: latest` at offsets that were not recorded, so it may gain earlier rows", n.Name), columnar.MaxTime)
 		g.atOrigin = true
@@ -286,7 +286,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 
 // findOrigin sets p.origin, and reports whether the origin is known. Early releases did not record it.
 func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p *partitionReplay) (known bool, err error) {
-	origin, recorded := all.last.Origin(p.tp)
+	origin, recorded := all.last.Positions.Origin(p.tp)
 	p.origin = origin.First
 	beginner, tells := source.(connector.Beginner)
 	if recorded || !tells {
@@ -318,7 +318,7 @@ func (all *replays) findHoles(ctx context.Context, n *dsl.Node, p *partitionRepl
 	return holes, err
 }
 
-// timeIndex maps a topic's offsets to event times; see committed.Epoch.HighestBefore.
+// timeIndex maps a topic's offsets to event times; see committed.Positions.HighestBefore.
 type timeIndex interface {
 	HighestBefore(source *dsl.Node, tp client.TopicPartition, offset int64) (t int64, known bool)
 }

@@ -69,7 +69,7 @@ func (p *planner) planAbandoned(ctx context.Context, s *shard.Shard) (refused []
 	if err != nil {
 		return nil, err
 	}
-	repeats := func(n *dsl.Node) bool { return recovery.Repeats(n, p.last.StableName(n)) }
+	repeats := func(n *dsl.Node) bool { return recovery.Repeats(n, p.last.Names.Of(n)) }
 	for _, state := range all {
 		loses := slices.Contains(cut.Lacking, state.stableName) && state.node != nil && (state.Fate != StateRebuilt || state.incomplete)
 		consents := state.dropped && slices.Contains(p.policy.Drop, state.Operator) // --drop-state all does not cover state that fits

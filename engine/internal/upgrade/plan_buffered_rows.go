@@ -46,8 +46,8 @@ const nullsHeld = "it has taken buffered rows without a column that was added to
 func (p *planner) newHeldAudits() heldAudits {
 	audits := heldAudits{}
 	for _, f := range p.plan.Stages {
-		n, as := f.Head, p.last.StableName(f.Head)
-		if was := p.Recorded.Epoch.Fingerprints; n.Op.Holds != nil && (was == nil || was.Held[as] != p.last.Fingerprints.Held[as]) {
+		n, as := f.Head, p.last.Names.Of(f.Head)
+		if was := p.Recorded.Epoch.Fingerprints; n.Op.Holds != nil && (was == nil || was.Held[as] != p.last.Fingerprints.Next.Held[as]) {
 			audits[as] = &heldAudit{HeldRows: committed.HeldRows(n), node: n}
 		}
 	}

@@ -53,7 +53,7 @@ func findChanges(p *planner) []OperatorState {
 
 // changeOf classifies the change of one keyed operator. In the switch, the first case that applies gives the reason.
 func changeOf(p *planner, n *dsl.Node) OperatorState {
-	s := OperatorState{Operator: n.Name, Fate: StateKept, stableName: p.last.StableName(n), node: n}
+	s := OperatorState{Operator: n.Name, Fate: StateKept, stableName: p.last.Names.Of(n), node: n}
 	stored := p.stored[s.stableName]
 	s.Entries = stored.entries()
 	columns, misfit := conversionOf(p, n), p.past.whyPartUnfit(n)
@@ -62,7 +62,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	switch {
 	case p.changelogLost() && !p.past.isNew(n): // it is unknown which operators' records are lost
 		s.set(unfit, p.Changelog.Error())
-		if p.last.HasLedgers { // the sinks' ledgers were in the changelog too
+		if p.last.Sinks.HasLedgers { // the sinks' ledgers were in the changelog too
 			s.Reason += ", so results that were provisional at the end of the last run may be written again"
 		}
 	case p.past.interrupted(n):
@@ -72,7 +72,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 	case slices.Contains(p.Recorded.Epoch.Lacking, s.stableName):
 		s.set(unfit, lacksRowsInTransit)
 	case p.last.RetractsOtherRows(columns.former(n), &p.Recorded.Epoch):
-		s.set(unfit, cmp.Or(p.last.OutsideVerdict(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"))
+		s.set(unfit, cmp.Or(p.last.Verdicts.Outside(n).Reason, "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"))
 	case p.past.lacksTables(n):
 		s.set(unfit, "it is new, and lacks the table rows that earlier runs have read")
 	case misfit != "":
@@ -111,7 +111,7 @@ func changeOf(p *planner, n *dsl.Node) OperatorState {
 
 // hasDroppedRows reports whether an operator may have had rows even if its state is empty.
 func (p *planner) hasDroppedRows(n *dsl.Node) bool {
-	return p.last.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n) || p.needsEmittedRows(n) || p.changesKind(n)
+	return p.last.Operators.HasForgotten(n) || plan.FiltersByClock(n) && p.past.existed(n) || p.needsEmittedRows(n) || p.changesKind(n)
 }
 
 func (s *OperatorState) set(c change, reason string) {
@@ -177,7 +177,7 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 // requestedStaleReason returns a reason to rebuild an operator that counts only if --rebuild-state covers the operator,
 // or "".
 func requestedStaleReason(p *planner, n *dsl.Node) string {
-	as := p.last.StableName(n)
+	as := p.last.Names.Of(n)
 	renewed := renewedSources(p.past, p.policy, n)
 	switch {
 	case !p.rebuildRequested(n):
@@ -188,9 +188,9 @@ func requestedStaleReason(p *planner, n *dsl.Node) string {
 		return "an older Millrace built its state, and did not notice every edit"
 	case renewed != nil:
 		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, outdatedReading(p.past, renewed[0]))
-	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.staleReason(n) == "" && p.last.CodeMayDiffer(n):
+	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.staleReason(n) == "" && p.last.Fingerprints.CodeMayDiffer(n):
 		return "its Go code or its settings may have changed"
-	case p.last.MayHoldOldRows(n) && p.past.staleReason(n) == "":
+	case p.last.Fingerprints.MayHoldOldRows(n) && p.past.staleReason(n) == "":
 		return "it has kept the rows that were read last, which may not be the newest"
 	}
 	return ""
@@ -202,7 +202,7 @@ func addLosses(p *planner, s *OperatorState) {
 	if s.change == unfit {
 		return
 	}
-	for _, l := range p.last.Losses(s.node) {
+	for _, l := range p.last.Provenance.Losses(s.node) {
 		if s.Reason == addedLate {
 			s.Reason = ""
 		}

@@ -33,14 +33,14 @@ func (p *planner) setTimeBack() error {
 		if n.EventTime == nil || !n.EventTime.Arrival || !slices.Contains(p.policy.Drop, n.Name) {
 			continue
 		}
-		reached := p.last.HighestWatermark(p.RecoveryScan, n)
+		reached := p.last.Positions.HighestWatermark(p.RecoveryScan, n)
 		if reached <= now.Add(monitor.ClockTolerance).UnixMicro() {
 			continue
 		}
 		p.setBack = &setBack{to: now.UnixMicro(), sources: onArrivalClock(p.plan), warning: fmt.Sprintf(
 			"source %s: the time of arrival is set back from %s to %s; a window in between that has had a result gets another, of its later rows only",
 			n.Name, secondText(reached), secondText(now.UnixMicro()))}
-		p.last.SetTimeBack(p.RecoveryScan, p.setBack.sources, p.setBack.to)
+		p.last.Positions.SetTimeBack(p.RecoveryScan, p.setBack.sources, p.setBack.to)
 		_, err := p.last.Load(p.Recorded)
 		return err
 	}
@@ -80,7 +80,7 @@ func (p *planner) clockWasAhead(n *dsl.Node) bool {
 	if n.Op == nil || !n.Op.ReadsClock {
 		return false
 	}
-	at, known := p.last.EmittedBy(n)
+	at, known := p.last.Operators.EmittedBy(n)
 	return known && at > time.Now().Add(monitor.ClockTolerance).UnixMicro()
 }
 
@@ -90,7 +90,7 @@ func checkClock(p *planner, s *OperatorState) {
 	if s.change == unfit || !p.clockWasAhead(s.node) {
 		return
 	}
-	at, _ := p.last.EmittedBy(s.node)
+	at, _ := p.last.Operators.EmittedBy(s.node)
 	s.set(stale, fmt.Sprintf("a clock was ahead, so now() stays at %s until then, unless its state is rebuilt or dropped", secondText(at)))
 	s.warn, s.absent = true, false
 	if slices.Contains(p.policy.Drop, s.Operator) {

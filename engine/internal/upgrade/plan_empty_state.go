@@ -20,9 +20,9 @@ var layoutSpan = regexp.MustCompile(`\} (?:(?:tumbling|cumulative|hopping (?P<si
 // needsEmittedRows reports whether an operator has empty state, and an edited window that can reach back to rows which the
 // former window has dropped. Empty state proves that no row came in the time that the former window still covers.
 func (p *planner) needsEmittedRows(n *dsl.Node) bool {
-	stored := p.stored[p.last.StableName(n)]
-	open, known := p.last.EmittedBy(n)
-	if !known || open == columnar.MinTime || stored == nil || stored.layout == nil || stored.entries() > 0 || !p.last.LayoutChanged(n) {
+	stored := p.stored[p.last.Names.Of(n)]
+	open, known := p.last.Operators.EmittedBy(n)
+	if !known || open == columnar.MinTime || stored == nil || stored.layout == nil || stored.entries() > 0 || !p.last.Fingerprints.LayoutChanged(n) {
 		return false
 	}
 	held, needed := firstHeld(stored.layout.Text, open), firstHeld(n.Op.StateLayout, open)

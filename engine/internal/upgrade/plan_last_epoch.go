@@ -20,7 +20,7 @@ type past struct {
 
 // existed reports whether the keyed operator n was in the last epoch.
 func (p past) existed(n *dsl.Node) bool {
-	return p.recorded.Epoch.Names.Owners(dsl.Operator)[p.last.StableName(n)] != ""
+	return p.recorded.Epoch.Names.Owners(dsl.Operator)[p.last.Names.Of(n)] != ""
 }
 
 // isNew reports whether the last epoch is known to lack the keyed operator n. The first release recorded no operators,
@@ -39,7 +39,7 @@ func (p past) hadInput(nodes ...*dsl.Node) bool {
 			}
 		}
 		for k, s := range p.recorded.Splits {
-			if k.Source == p.last.StableName(n) && s.Position != nil {
+			if k.Source == p.last.Names.Of(n) && s.Position != nil {
 				return true
 			}
 		}
@@ -52,7 +52,7 @@ func (p past) hadInput(nodes ...*dsl.Node) bool {
 func (p past) formerInputs(nodes ...*dsl.Node) (all []committed.Input) {
 	for n := range plan.Feeding(p.plan.Graph, nodes...) {
 		if n != nil {
-			all = append(all, p.last.FormerInputs(n)...)
+			all = append(all, p.last.Provenance.FormerInputs(n)...)
 		}
 	}
 	return all
@@ -64,7 +64,7 @@ func (p past) highestEventTime(n *dsl.Node) int64 {
 	t := columnar.MinTime
 	for _, source := range plan.SourcesOf(n) {
 		if !p.plan.IsTableSource(source) {
-			t = max(t, p.last.HighestRead(p.recorded, source))
+			t = max(t, p.last.Provenance.HighestRead(p.recorded, source))
 		} else if n.Table != nil && !plan.Windowed(n) && p.hadInput(source) {
 			return columnar.MaxTime
 		}
@@ -83,7 +83,7 @@ func (p past) highestKnownEventTime(n *dsl.Node) int64 {
 	}
 	t := columnar.MinTime
 	for _, source := range plan.SourcesOf(n) {
-		t = max(t, p.last.SourceWatermark(source, nil))
+		t = max(t, p.last.Positions.SourceWatermark(source, nil))
 		for tp := range p.recorded.Epoch.OffsetsIn(p.plan.SourceTopics(source)) {
 			at, _ := p.recorded.Epoch.Position(tp)
 			t = max(t, at.Watermark)
@@ -117,18 +117,18 @@ func (p past) needsEarlierRows(n *dsl.Node) bool {
 func (p past) wouldRepeatRows(n *dsl.Node) bool {
 	sinks, downstream := p.recorded.Epoch.Names.Owners(dsl.Sink), plan.DownstreamOf(p.plan.Graph, n)
 	return n.Op.Holds != nil && slices.ContainsFunc(p.plan.Graph.Nodes, func(sink *dsl.Node) bool {
-		return sink.Kind == dsl.Sink && sink.Table == nil && sink.Schema != dsl.ErrorSchema && downstream[sink] && sinks[p.last.StableName(sink)] != ""
+		return sink.Kind == dsl.Sink && sink.Table == nil && sink.Schema != dsl.ErrorSchema && downstream[sink] && sinks[p.last.Names.Of(sink)] != ""
 	})
 }
 
 // hasVerdict reports whether an operator is recorded as stale, or will be because it was added after input was read.
 func (p past) hasVerdict(n *dsl.Node) bool {
-	_, recorded := p.last.Verdict(n)
+	_, recorded := p.last.Verdicts.Of(n)
 	return recorded || p.isAddedLate(n)
 }
 
 // interrupted reports whether an earlier release has replaced only a part of an operator's state.
-func (p past) interrupted(n *dsl.Node) bool { return p.recorded.Epoch.Replacing(p.last.StableName(n)) }
+func (p past) interrupted(n *dsl.Node) bool { return p.recorded.Epoch.Replacing(p.last.Names.Of(n)) }
 
 // abandoned returns the stable names under which an earlier release began to write state, for operators that are in
 // neither the last epoch nor the file. That state must be deleted, so that no later operator finds it.
@@ -136,15 +136,15 @@ func (p past) abandoned() []string {
 	last := &p.recorded.Epoch
 	had, has := last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(last.Layouts)), func(as string) bool {
-		return !last.Replacing(as) || had[as] != "" || has[as] != "" || slices.Contains(p.last.Dropped, as)
+		return !last.Replacing(as) || had[as] != "" || has[as] != "" || slices.Contains(p.last.Names.Dropped, as)
 	})
 }
 
 // staleReason returns why an operator's readable state differs from the state that the present file would have built,
 // or "".
 func (p past) staleReason(n *dsl.Node) string {
-	as := p.last.StableName(n)
-	if v, stale := p.last.Verdict(n); stale {
+	as := p.last.Names.Of(n)
+	if v, stale := p.last.Verdicts.Of(n); stale {
 		return v.Reason
 	}
 	if plan.ReadsOnlyTables(n) { // the operator follows its tables, whatever happens further upstream
@@ -154,7 +154,7 @@ func (p past) staleReason(n *dsl.Node) string {
 	if made != "" && made != committed.UpstreamHash(p.plan.Graph, n) {
 		return "upstream expressions have changed, so its state mixes rows of both versions"
 	}
-	if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) && !p.editsCalls(n) {
+	if made := p.last.Fingerprints.Next.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) && !p.editsCalls(n) {
 		return "its expressions have changed, so its state mixes rows of both versions"
 	}
 	if p.formatChanged(n) {
@@ -167,10 +167,12 @@ func (p past) staleReason(n *dsl.Node) string {
 }
 
 // editsCalls reports whether the calls of an aggregate were edited. The calls that stay have kept their expressions.
-func (p past) editsCalls(n *dsl.Node) bool { return p.last.LayoutChanged(n) && HasCalls(n) }
+func (p past) editsCalls(n *dsl.Node) bool {
+	return p.last.Fingerprints.LayoutChanged(n) && HasCalls(n)
+}
 
 // formatChanged reports whether a source upstream now reads rows in another way than when the operator's state was
 // built.
 func (p past) formatChanged(n *dsl.Node) bool {
-	return !maps.Equal(p.last.FormatsOfState(n, &p.recorded.Epoch), p.last.SourceFormats(n, dsl.Legacy{}))
+	return !maps.Equal(p.last.Fingerprints.FormatsOfState(n, &p.recorded.Epoch), p.last.Fingerprints.SourceFormats(n, dsl.Legacy{}))
 }

@@ -41,7 +41,7 @@ func warnOfMissedChanges(p past, all []OperatorState) {
 
 // whyChangesAreMissed returns how the run alters the table whose changes an operator emits, or "" if it does not.
 func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
-	table, as := plan.PathTo(n.Inputs[0][0]).Origin, p.last.StableName(n)
+	table, as := plan.PathTo(n.Inputs[0][0]).Origin, p.last.Names.Of(n)
 	for _, s := range all {
 		switch {
 		case slices.Contains(s.rebuilds, table):
@@ -50,11 +50,11 @@ func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
 			return "the columns of " + table.Name + " were edited"
 		case slices.Contains(s.reloads, table) && plan.ReadsOnlyTables(table):
 			return table.Name + " is computed from its tables again"
-		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.stableName == p.last.StableName(table):
+		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.stableName == p.last.Names.Of(table):
 			return table.Name + " loses rows"
 		}
 	}
-	if was := p.recorded.Epoch.Fingerprints; was != nil && was.Operators[as] != "" && was.Operators[as] != p.last.Fingerprints.Operators[as] {
+	if was := p.recorded.Epoch.Fingerprints; was != nil && was.Operators[as] != "" && was.Operators[as] != p.last.Fingerprints.Next.Operators[as] {
 		return fmt.Sprintf("the way from %s to it has changed", table.Name)
 	}
 	return ""

@@ -11,7 +11,7 @@ import (
 // whyMoved returns why an operator or sink cannot continue after an edit has moved it past an operator that holds rows
 // back, or "".
 func (p past) whyMoved(n *dsl.Node) string {
-	holder := p.last.MovedPast(n, &p.recorded.Epoch)
+	holder := p.last.Fingerprints.MovedPast(n, &p.recorded.Epoch)
 	switch {
 	case holder == nil || !p.hadInput(holder):
 		return ""

@@ -76,7 +76,7 @@ func (p past) whyPartUnfit(n *dsl.Node) string {
 		return ""
 	case p.isAddedLate(n) && p.hadState(n.PartOf):
 		return "it is a new part of " + n.PartOf + ", and lacks the rows that earlier runs have read"
-	case p.existed(n) && !p.last.IsSamePart(n) && p.isRenumbered(n):
+	case p.existed(n) && !p.last.Names.IsSamePart(n) && p.isRenumbered(n):
 		return "the number or order of such parts in " + n.PartOf + " has changed, so its state may be that of another"
 	}
 	return ""
@@ -103,7 +103,7 @@ func (p past) isRenumbered(n *dsl.Node) bool {
 		return repeatSuffix.ReplaceAllString(a, "") == repeatSuffix.ReplaceAllString(b, "")
 	}
 	names := p.recorded.Epoch.Names.Owners(dsl.Operator)
-	had := slices.DeleteFunc(slices.Collect(maps.Values(names)), func(name string) bool { return !alike(name, names[p.last.StableName(n)]) })
+	had := slices.DeleteFunc(slices.Collect(maps.Values(names)), func(name string) bool { return !alike(name, names[p.last.Names.Of(n)]) })
 	has := slices.DeleteFunc(slices.Clone(p.plan.Stages), func(f *plan.Fragment) bool { return !alike(f.Head.Name, n.Name) })
 	return len(has) != len(had) || slices.ContainsFunc(has, func(f *plan.Fragment) bool { return p.mayHaveSwapped(n, f.Head) })
 }
@@ -112,14 +112,14 @@ func (p past) isRenumbered(n *dsl.Node) bool {
 // was edited, and neither feeds the other.
 func (p past) mayHaveSwapped(a, b *dsl.Node) bool {
 	recorded := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{}).Parts
-	was := func(n *dsl.Node) string { return recorded[p.last.StableName(n)] }
+	was := func(n *dsl.Node) string { return recorded[p.last.Names.Of(n)] }
 	edited := func(n *dsl.Node) bool { return was(n) != "" && was(n) != committed.PartHash(n) }
 	return was(a) != was(b) && edited(a) && edited(b) && !plan.Feeding(p.plan.Graph, a)[b] && !plan.Feeding(p.plan.Graph, b)[a]
 }
 
 // upstreamEdited reports whether an operator's state was built from other expressions upstream.
 func (p past) upstreamEdited(n *dsl.Node) bool {
-	made, _ := committed.MadeWith(p.recorded.Epoch.UpstreamHashes[p.last.StableName(n)])
+	made, _ := committed.MadeWith(p.recorded.Epoch.UpstreamHashes[p.last.Names.Of(n)])
 	return made != "" && made != committed.UpstreamHash(p.plan.Graph, n)
 }
 
@@ -127,7 +127,7 @@ func (p past) upstreamEdited(n *dsl.Node) bool {
 // applies only to later rows, and constants have no later rows.
 func (p past) constantsEdited(n *dsl.Node) bool {
 	for i, edges := range n.Inputs {
-		if hasConstants(edges) && !p.last.SameStream(n, i) && p.upstreamEdited(n) {
+		if hasConstants(edges) && !p.last.Fingerprints.SameStream(n, i) && p.upstreamEdited(n) {
 			return true
 		}
 	}

@@ -16,12 +16,12 @@ func (p *planner) planReplacedSources() (all []OperatorState) {
 	had := p.Recorded.Epoch.Names.Owners(dsl.Source)
 	i := slices.IndexFunc(p.plan.Sources, func(f *plan.Fragment) bool {
 		n := f.Head
-		return p.Recorded.Epoch.Names != nil && had[p.last.StableName(n)] == "" && n.PartOf == "" && p.plan.SourceTopics(n) == "" && !p.plan.IsTableSource(n)
+		return p.Recorded.Epoch.Names != nil && had[p.last.Names.Of(n)] == "" && n.PartOf == "" && p.plan.SourceTopics(n) == "" && !p.plan.IsTableSource(n)
 	})
 	if i < 0 {
 		return nil
 	}
-	added, gone := p.plan.Sources[i].Head.Name, committed.RemovedSources(p.Recorded, p.last.Names)
+	added, gone := p.plan.Sources[i].Head.Name, committed.RemovedSources(p.Recorded, p.last.Names.StableNames)
 	for _, as := range slices.Sorted(maps.Keys(gone)) {
 		name := had[as]
 		if query := p.past.queryOf(name); query != "" && query != name {

@@ -200,7 +200,7 @@ func lossesOf(p *planner, n *dsl.Node) (since []int64) {
 	if n == nil {
 		return nil
 	}
-	for _, loss := range p.last.Losses(n) {
+	for _, loss := range p.last.Provenance.Losses(n) {
 		since = append(since, *loss.Since)
 	}
 	return since

@@ -52,7 +52,7 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 // unfinishedEdited reports whether an operator that has steps left has other settings now.
 func (p *planner) unfinishedEdited() bool {
 	return slices.ContainsFunc(p.plan.Stages, func(f *plan.Fragment) bool {
-		u, ok := p.Recorded.Epoch.Unfinished[p.last.StableName(f.Head)]
+		u, ok := p.Recorded.Epoch.Unfinished[p.last.Names.Of(f.Head)]
 		return ok && u.Settings != committed.Settings(f.Head)
 	})
 }

@@ -22,7 +22,7 @@ func (p *planner) changesKind(n *dsl.Node) bool {
 	if !plan.Keyed(n) || n.Op.Corrected == nil && !plan.Windowed(n) || p.past.isNew(n) {
 		return false
 	}
-	stored := p.stored[p.last.StableName(n)]
+	stored := p.stored[p.last.Names.Of(n)]
 	if stored == nil || stored.layout == nil {
 		return false
 	}

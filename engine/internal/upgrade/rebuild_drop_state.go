@@ -100,7 +100,7 @@ func recordLosses(p *planner, found []OperatorState) {
 			continue
 		}
 		if highest := p.past.highestEventTime(n); highest != columnar.MinTime {
-			p.last.AddLoss(n, p.last.NewLoss(n, cause, firstComplete(n, highest)))
+			p.last.Provenance.AddLoss(n, p.last.Provenance.NewLoss(n, cause, firstComplete(n, highest)))
 		}
 	}
 }

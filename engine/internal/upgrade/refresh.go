@@ -41,7 +41,7 @@ type refresh struct {
 	skips     bool            // --drop-state: the sink gets only later changes
 	edit      *conversion     // set if an edit of the table's columns is the only reason to refresh
 	// reopens is set if the refresh writes only the open windows, after a rewind or an edit of columns; see
-	// committed.Epoch.Reopened.
+	// committed.SinkRecords.Reopened.
 	reopens bool
 	// replacesStream is set if the sink's topic holds final windows as a stream, whose records the refresh deletes.
 	replacesStream bool
@@ -53,15 +53,15 @@ func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Or
 // the plan of the operators' backfill.
 func (r *refresh) begin(p past, rebuild *backfillPlan) {
 	if r.reopens {
-		p.last.Reopened = append(slices.Clip(p.last.Reopened), reopenedAs(p.last, r.sink))
+		p.last.Sinks.Reopen(reopenedAs(p.last, r.sink))
 		return
 	}
-	p.last.BeginRefresh(r.sink, r.stale == sweepStale)
+	p.last.Fingerprints.BeginRefresh(r.sink, r.stale == sweepStale)
 	if r.replacesStream {
-		p.last.MarkStream(r.sink)
+		p.last.Fingerprints.MarkStream(r.sink)
 	}
 	if r.skips || r.backfills || listsRows(r.sink) {
-		p.last.SetLosses(r.sink, r.losses(p, cmp.Or(r.own, rebuild)))
+		p.last.Provenance.SetLosses(r.sink, r.losses(p, cmp.Or(r.own, rebuild)))
 	}
 }
 
@@ -70,7 +70,7 @@ func (r *refresh) losses(p past, b *backfillPlan) []committed.StateLoss {
 	table := r.table()
 	switch {
 	case r.skips:
-		return []committed.StateLoss{p.last.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestEventTime(table)))}
+		return []committed.StateLoss{p.last.Provenance.NewLoss(r.sink, "it has got only the later changes of "+table.Name, firstComplete(table, p.highestEventTime(table)))}
 	case r.own != nil && !plan.Windowed(table) && len(b.gapsOf(table)) > 0:
 		loss := lossOf(p.last, r.sink, table, b.gapsOf(table))
 		loss.Accepted = true
@@ -82,21 +82,21 @@ func (r *refresh) losses(p past, b *backfillPlan) []committed.StateLoss {
 	if gaps := b.allGapsOf(table); len(gaps) > 0 {
 		cause += ": " + causeOf(gaps)
 	}
-	loss := p.last.NewLoss(r.sink, cause, b.spared[table].Before())
+	loss := p.last.Provenance.NewLoss(r.sink, cause, b.spared[table].Before())
 	loss.Final = true
 	if r.edit == nil {
 		return []committed.StateLoss{loss}
 	}
-	losses := p.last.Losses(r.sink) // the other columns of spared windows stay correct
+	losses := p.last.Provenance.Losses(r.sink) // the other columns of spared windows stay correct
 	if loss.Columns = r.edit.columns(); loss.Columns != nil {
 		losses = append(losses, loss)
 	}
 	return losses
 }
 
-// reopenedAs returns the name of a sink's target in committed.Epoch.Reopened.
+// reopenedAs returns the name of a sink's target in committed.SinkRecords.Reopened.
 func reopenedAs(last *committed.Epoch, sink *dsl.Node) string {
-	return cmp.Or(sink.Sink.Topic, last.TargetID(sink))
+	return cmp.Or(sink.Sink.Topic, last.Names.TargetID(sink))
 }
 
 // reopen adds the refreshes of open windows that a rewind or an earlier run has left to do. It skips a sink that
@@ -105,7 +105,7 @@ func (w *Work) reopen(s *shard.Shard) {
 	var left []string
 	for _, n := range s.Plan.TableSinks() {
 		computed := slices.ContainsFunc(w.refreshes, func(r *refresh) bool { return r.sink == n && (r.backfills || listsRows(n)) })
-		if !slices.Contains(s.Last.Reopened, reopenedAs(s.Last, n)) || computed {
+		if !slices.Contains(s.Last.Sinks.Reopened, reopenedAs(s.Last, n)) || computed {
 			continue
 		}
 		left = append(left, reopenedAs(s.Last, n))
@@ -117,7 +117,7 @@ func (w *Work) reopen(s *shard.Shard) {
 			w.refreshes = append(w.refreshes, r)
 		}
 	}
-	s.Last.Reopened = left
+	s.Last.Sinks.Reopened = left
 }
 
 // Refresh runs the refreshes that are left. It returns shard.ErrStopped if the run was asked to end.
@@ -145,7 +145,7 @@ type refresher struct {
 
 func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 	r.epochs = epochs
-	if r.commits.Last.HoldsStream(r.sink) {
+	if r.commits.Last.Fingerprints.HoldsStream(r.sink) {
 		if err := r.log.ReplaceStream(ctx, r.sink.Sink.Topic); err != nil {
 			return fmt.Errorf("sink %s: replace its final results: %w", r.sink.Name, err)
 		}
@@ -160,25 +160,25 @@ func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 	if r.reopens {
 		return r.endReopening(ctx)
 	}
-	r.commits.Last.EndRefresh(r.sink)
-	before := r.commits.Last.Refreshes
+	r.commits.Last.Fingerprints.EndRefresh(r.sink)
+	before := r.commits.Last.Sinks.Refreshes
 	if began != nil && (r.rows != nil || listsRows(r.sink)) {
-		r.commits.Last.Refreshed(r.sink, *began)
+		r.commits.Last.Sinks.Refreshed(r.sink, *began)
 	}
 	if err = epochs.Commit(ctx); err != nil {
-		r.commits.Last.Refreshes = before
-		r.commits.Last.BeginRefresh(r.sink, r.stale == sweepStale)
+		r.commits.Last.Sinks.Refreshes = before
+		r.commits.Last.Fingerprints.BeginRefresh(r.sink, r.stale == sweepStale)
 	}
 	return err
 }
 
 func (r *refresher) endReopening(ctx context.Context) error {
 	last := r.commits.Last
-	was := last.Reopened
-	last.Reopened = slices.DeleteFunc(slices.Clone(was), func(target string) bool { return target == reopenedAs(last, r.sink) })
+	was := last.Sinks.Reopened
+	last.Sinks.Reopened = slices.DeleteFunc(slices.Clone(was), func(target string) bool { return target == reopenedAs(last, r.sink) })
 	err := r.epochs.Commit(ctx)
 	if err != nil {
-		last.Reopened = was
+		last.Sinks.Reopened = was
 	}
 	return err
 }

@@ -74,20 +74,20 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
 func (p *planner) reportAssumptions() {
-	if p.Recorded.Epoch.Fingerprints == nil && len(p.last.Fingerprints.Assumed) > 0 && len(p.policy.Rebuild) == 0 {
+	if p.Recorded.Epoch.Fingerprints == nil && len(p.last.Fingerprints.Next.Assumed) > 0 && len(p.policy.Rebuild) == 0 {
 		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit downstream of a table; " +
 			"if you have ever made one, now included, run once with --rebuild-state all")
 	}
 }
 
 func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange {
-	id := p.last.TargetID(n)
-	c := &sinkChange{sink: n, table: plan.PathTo(n.Inputs[0][0]).Origin, now: p.last.TargetRecord(n)}
-	assumed := p.Recorded.Epoch.Assumes(dsl.Sink, p.last.StableName(n), id)
+	id := p.last.Names.TargetID(n)
+	c := &sinkChange{sink: n, table: plan.PathTo(n.Inputs[0][0]).Origin, now: p.last.Fingerprints.TargetRecord(n)}
+	assumed := p.Recorded.Epoch.Assumes(dsl.Sink, p.last.Names.Of(n), id)
 	if recorded := p.Recorded.Epoch.Fingerprints; recorded != nil {
 		was, known := recorded.Targets[id]
 		topicID := recorded.Topics[n.Sink.Topic]
-		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Topics[n.Sink.Topic]
+		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Next.Topics[n.Sink.Topic]
 		c.restored = c.isNew && known && p.Restored(n)
 	} else {
 		c.was, c.isNew = c.now, !assumed
@@ -104,7 +104,7 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 			continue
 		}
 		if s.Sink {
-			c.discarded = c.discarded || !s.Refused && s.outbox == p.last.StableName(n)
+			c.discarded = c.discarded || !s.Refused && s.outbox == p.last.Names.Of(n)
 			continue
 		}
 		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.stableName == c.now.Table || s.stableName == c.was.Table && !p.past.existed(c.table))

@@ -57,12 +57,12 @@ func sparedKeysOf(g *dsl.Graph, last *committed.Epoch, sink *dsl.Node) sparedKey
 // sparedBefore returns the time before which a sweep must leave an operator's windows. An operator that has had no
 // watermark since its state was dropped cannot tell which windows are final, so all incomplete windows stay.
 func sparedBefore(last *committed.Epoch, n *dsl.Node) int64 {
-	if spared, has := last.Spared(n); has {
+	if spared, has := last.Provenance.Spared(n); has {
 		return spared.Before()
 	}
 	before := columnar.MinTime
-	if _, known := last.EmittedBy(n); !known {
-		for _, loss := range last.Losses(n) {
+	if _, known := last.Operators.EmittedBy(n); !known {
+		for _, loss := range last.Provenance.Losses(n) {
 			before = max(before, *cmp.Or(loss.Since, new(columnar.MinTime)))
 		}
 	}
@@ -165,7 +165,7 @@ func withoutSpared(last *committed.Epoch, table *dsl.Node, emit func(*columnar.B
 			return nil
 		}
 	}
-	if spared, has := last.Spared(table); has && plan.Windowed(table) {
+	if spared, has := last.Provenance.Spared(table); has && plan.Windowed(table) {
 		return dataflow.WithoutSpared(table, spared, emit)
 	}
 	return emit

@@ -68,7 +68,7 @@ func (p *planner) hasStream(ctx context.Context, sink *dsl.Node) (bool, error) {
 		}
 		return false, nil
 	}
-	return last.Names == nil || last.Names.Owners(dsl.Sink)[p.last.StableName(sink)] != "", nil
+	return last.Names == nil || last.Names.Owners(dsl.Sink)[p.last.Names.Of(sink)] != "", nil
 }
 
 // newTargetForStream is newTargetFor for a sink that may have written a stream. No epoch records the file of a stream.
@@ -132,7 +132,7 @@ func (p *planner) whyTopicStays(ctx context.Context, topic string) (string, erro
 func (p *planner) planFinalSinks() (refused []OperatorState) {
 	recorded := p.Recorded.Epoch.Fingerprints
 	for _, n := range p.plan.Graph.Nodes {
-		if n.Kind != dsl.Sink || n.Table != nil || recorded == nil || recorded.Targets[p.last.TargetID(n)].Table == "" {
+		if n.Kind != dsl.Sink || n.Table != nil || recorded == nil || recorded.Targets[p.last.Names.TargetID(n)].Table == "" {
 			continue
 		}
 		topic, windows := n.Sink.Topic, p.changedKindBefore(n)

@@ -73,7 +73,7 @@ func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recou
 		}
 	}
 	if err == nil {
-		s.Last.Dropped = nil
+		s.Last.Names.Dropped = nil
 		_, err = s.Last.Load(p.Recorded)
 	}
 	if errors.As(err, new(*committed.BrokenLayout)) || err == nil && s.Distributed() {
@@ -154,7 +154,7 @@ func (p *planner) checkNoRewind() error {
 // prepareEpoch prepares the epoch that records the rewind.
 func (r *rewind) prepareEpoch(ctx context.Context) error {
 	s := r.shard
-	s.Last.Dropped = slices.Concat(s.Last.Dropped, r.past.abandoned(), r.removed)
+	s.Last.Names.Dropped = slices.Concat(s.Last.Names.Dropped, r.past.abandoned(), r.removed)
 	if err := s.CreateTopics(ctx); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (r *rewind) prepareEpoch(ctx context.Context) error {
 		return err
 	}
 	for _, n := range r.rezoned {
-		s.Last.DropFormerGrid(n)
+		s.Last.Operators.DropFormerGrid(n)
 	}
 	for _, mark := range r.refreshes {
 		mark()
@@ -177,7 +177,7 @@ func (r *rewind) prepareEpoch(ctx context.Context) error {
 	for _, c := range r.positions {
 		if c.moves() {
 			offset, _ := c.to.Offset() // 0 for a split that begins again
-			s.Last.MovedBack(c.split.ID, offset)
+			s.Last.Rewinds.MovedBack(c.split.ID, offset)
 		}
 	}
 	return nil
@@ -250,8 +250,8 @@ func (r *rewind) limit(n *dsl.Node) int64 {
 	if r.atPoint() {
 		return committed.HoldBack(n.Op.Timing, r.operatorAtPoint(n).Emitted)
 	}
-	at, known := r.last.EmittedBy(n)
-	_, inSteps := r.last.Unfinished[r.last.StableName(n)]
+	at, known := r.last.Operators.EmittedBy(n)
+	_, inSteps := r.last.Operators.Unfinished[r.last.Names.Of(n)]
 	switch {
 	case known && at != columnar.MinTime:
 		return min(r.to, committed.HoldBack(n.Op.Timing, at))
@@ -282,10 +282,10 @@ func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.S
 	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
 	followedClock := c.arrivals != nil && !r.replays.known[c.source].repeatsArrivals // the backfill's watermark is then past the recorded times
 	if c.to.Position != nil && !inSnapshot && !followedClock {
-		report.Watermark = max(report.Watermark, backfill.Position(c.source, c.split.ID).WatermarkOrMin())
+		report.Watermark = max(report.Watermark, backfill.Positions.At(c.source, c.split.ID).WatermarkOrMin())
 	}
 	if c.to.Position == nil {
-		report.Marks = r.last.MarksOf(c.source, c.split.ID)
+		report.Marks = r.last.Positions.MarksOf(c.source, c.split.ID)
 		for key := range report.Marks {
 			report.Marks[key] = nil
 		}

@@ -60,7 +60,7 @@ type chainRewind struct {
 
 // choosePoint finds the last usable rewind point before the requested time, and moves r.to back to that point.
 func (r *rewind) choosePoint(ctx context.Context) (err error) {
-	c := &chainRewind{skipped: r.last.RewoundInputs(), ends: map[client.TopicPartition]int64{}}
+	c := &chainRewind{skipped: r.last.Rewinds.RewoundInputs(), ends: map[client.TopicPartition]int64{}}
 	r.chain = c
 	for _, in := range r.link.Inputs {
 		known := slices.ContainsFunc(c.skipped, func(had committed.ChainRewind) bool { return had.ID == in.ID })
@@ -82,7 +82,7 @@ func (r *rewind) choosePoint(ctx context.Context) (err error) {
 	if err := r.findEnds(ctx); err != nil {
 		return err
 	}
-	points := r.last.RewindPoints()
+	points := r.last.Rewinds.Points()
 	for _, point := range points {
 		if slices.ContainsFunc(point, r.isTooLate) {
 			break
@@ -152,7 +152,7 @@ func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 	var waiting []string
 	for _, f := range r.plan.Stages {
 		if f.Head.Op.Timing != nil {
-			waiting = append(waiting, r.last.PointName(f.Head))
+			waiting = append(waiting, r.last.Rewinds.PointName(f.Head))
 		}
 	}
 	slices.Sort(waiting)
@@ -173,7 +173,7 @@ func (r *rewind) isUnfit(part *committed.RewindPoint) bool {
 // records.
 func (r *rewind) cannotDivide(part *committed.RewindPoint, topic string) bool {
 	ends, written := part.Outputs[topic]
-	return written && ends == nil || part.Shards > 1 && r.last.ProducersAfter(part.Epoch) == nil
+	return written && ends == nil || part.Shards > 1 && r.last.Rewinds.ProducersAfter(part.Epoch) == nil
 }
 
 // firstOutdated returns the first offset of a partition that the rewind makes the pipeline skip, or math.MaxInt64.
@@ -202,7 +202,7 @@ func (r *rewind) positionAtPoint(tp client.TopicPartition) committed.SplitState 
 
 // operatorAtPoint returns how far an operator with a Timing had advanced at the rewind point. All shards agree on that.
 func (r *rewind) operatorAtPoint(n *dsl.Node) committed.OperatorPoint {
-	return r.chain.point[0].Operators[r.last.PointName(n)]
+	return r.chain.point[0].Operators[r.last.Rewinds.PointName(n)]
 }
 
 // closingWatermark returns a watermark for the streams that closes all results which were written before the point. The
@@ -253,7 +253,7 @@ func (r *rewind) planChainInputs() {
 
 // planChainOutputs finds the outdated records in the sinks' topics, and sets the link's Outputs.
 func (r *rewind) planChainOutputs(ctx context.Context) error {
-	all, err := r.withRecords(ctx, r.last.RewoundOutputs())
+	all, err := r.withRecords(ctx, r.last.Rewinds.RewoundOutputs())
 	if err != nil {
 		return err
 	}
@@ -337,7 +337,7 @@ func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outpu
 		epoch = r.chain.point[0].Epoch
 	}
 	var earlier []*committed.RewindPoint
-	for _, point := range r.last.RewindPoints() {
+	for _, point := range r.last.Rewinds.Points() {
 		if point[0].Epoch < epoch {
 			earlier = point
 		}
@@ -346,7 +346,7 @@ func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outpu
 	if err != nil {
 		return nil, err
 	}
-	all := []connector.Outdated{{TopicID: end.TopicID, From: from, Until: end.Offsets, Producers: r.last.ProducersAfter(epoch)}}
+	all := []connector.Outdated{{TopicID: end.TopicID, From: from, Until: end.Offsets, Producers: r.last.Rewinds.ProducersAfter(epoch)}}
 	if len(r.chain.point) < 2 {
 		return all, nil
 	}
@@ -357,7 +357,7 @@ func (r *rewind) writtenSincePoint(ctx context.Context, topic string, end *outpu
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, connector.Outdated{TopicID: end.TopicID, From: own, Until: from, Producers: r.last.ProducersOf(part.Shard)})
+		all = append(all, connector.Outdated{TopicID: end.TopicID, From: own, Until: from, Producers: r.last.Rewinds.ProducersOf(part.Shard)})
 	}
 	return all, nil
 }
@@ -412,9 +412,9 @@ func (r *rewind) recordChain() {
 	if r.atPoint() {
 		epoch = r.chain.point[0].Epoch
 	}
-	r.last.ReturnTo(epoch)
+	r.last.Rewinds.ReturnTo(epoch)
 	if !r.link.alone {
-		r.last.EndChainRewind(r.chain.skipped, r.outputs)
+		r.last.Rewinds.EndChainRewind(r.chain.skipped, r.outputs)
 	}
 }
 
@@ -434,8 +434,8 @@ func (r *rewind) repeats(sink *dsl.Node) bool {
 				return true
 			}
 		case plan.EmitsByWatermark(n):
-			at, known := r.last.EmittedBy(n)
-			if r.last.HasEnded(n) || r.last.HasLedgers || known && committed.Accepts(n, r.limit(n)) < at {
+			at, known := r.last.Operators.EmittedBy(n)
+			if r.last.Operators.HasEnded(n) || r.last.Sinks.HasLedgers || known && committed.Accepts(n, r.limit(n)) < at {
 				return true
 			}
 		}

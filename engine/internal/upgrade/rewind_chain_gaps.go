@@ -67,7 +67,7 @@ func (r *rewind) checkOrigins(n *dsl.Node) {
 	if !slices.ContainsFunc(r.replays.known[n].partitions, func(p partitionReplay) bool { return p.origin > 0 }) {
 		return
 	}
-	for _, topic := range r.last.EarlierOutputs() {
+	for _, topic := range r.last.Sinks.EarlierOutputs() {
 		r.chain.lacksInput = true
 		if r.link.Readers[topic] != nil {
 			cause := fmt.Sprintf("topic %s has records from before the pipeline's first run, and source %s did not begin at the first record of its topic", topic, n.Name)
@@ -80,7 +80,7 @@ func (r *rewind) checkOrigins(n *dsl.Node) {
 // that an edit has removed.
 func (r *rewind) formerInputs() []committed.Input {
 	all := r.past.formerInputs(r.plan.Graph.Nodes...)
-	for _, part := range slices.Concat(r.last.RewindPoints()...) {
+	for _, part := range slices.Concat(r.last.Rewinds.Points()...) {
 		for _, topic := range slices.Sorted(maps.Keys(part.Inputs)) {
 			in := committed.Input{Topic: topic, TopicID: part.TopicIDs[topic], LastEpoch: part.Epoch + 1}
 			read := r.Recorded.Selects(topic)

@@ -126,11 +126,11 @@ func (r *rewind) closedAtTarget(source *dsl.Node, splits shard.Splits) int64 {
 		return min(least, r.closingWatermark())
 	}
 	for _, split := range splits[source] {
-		at := r.last.Position(source, split.ID)
+		at := r.last.Positions.At(source, split.ID)
 		if c := r.positions[committed.SplitKey{Source: source.Name, Split: split.ID}]; c != nil {
 			at = c.to
 		} else if !at.Known {
-			at.Watermark = r.last.InitialWatermark(source, splits)
+			at.Watermark = r.last.Positions.InitialWatermark(source, splits)
 		}
 		least = min(least, at.Watermark)
 	}
@@ -144,7 +144,7 @@ func (r *rewind) hasAllInput(n *dsl.Node) bool {
 			continue
 		}
 		_, retired := r.retired[up]
-		if read := r.replays.known[up]; retired || r.changed[up] || read != nil && len(read.gaps) > 0 || len(r.last.FormerInputs(up)) > 0 {
+		if read := r.replays.known[up]; retired || r.changed[up] || read != nil && len(read.gaps) > 0 || len(r.last.Provenance.FormerInputs(up)) > 0 {
 			return false
 		}
 	}
@@ -188,11 +188,11 @@ func (e *RewindGapError) FindEarliest(asked time.Time, works func(time.Time) boo
 func (r *rewind) recordGaps() {
 	r.backfillPlan.record(r.operators, true)
 	r.last.LoseUnread(r.RecoveryScan)
-	r.last.KeepCompactions(r.compacted)
+	r.last.Rewinds.KeepCompactions(r.compacted)
 	for _, p := range r.rewound {
-		r.last.ExpectComplete(p.tp, p.holes, p.end)
+		r.last.Rewinds.ExpectComplete(p.tp, p.holes, p.end)
 		if p.holes.End > 0 && p.removed != columnar.MaxTime {
-			r.last.KeepRemoved(p.source, p.tp, p.removed)
+			r.last.Positions.KeepRemoved(p.source, p.tp, p.removed)
 		}
 	}
 	for _, f := range r.plan.Sources {
@@ -204,10 +204,10 @@ func (r *rewind) recordGaps() {
 			gaps = append(gaps, retired)
 		}
 		if gaps = append(gaps, r.replays.known[n].gaps...); len(gaps) > 0 {
-			r.last.GiveUpRows(n, reachOf(gaps), r.replays.known[n].unlisted)
+			r.last.Provenance.GiveUpRows(n, reachOf(gaps), r.replays.known[n].unlisted)
 		}
 	}
 	if r.to == columnar.MinTime {
-		r.last.ClearLosses(slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.hasAllInput(n) }))
+		r.last.Provenance.ClearLosses(slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.hasAllInput(n) }))
 	}
 }

@@ -201,7 +201,7 @@ func (r *rewind) addEffect(kind dsl.Kind, name, effect string) {
 // checkKinds refuses windows that change between final and corrected, since only a run deals with the former results in
 // their sinks.
 func (r *rewind) checkKinds(ctx context.Context) error {
-	if !slices.ContainsFunc(r.operators, func(n *dsl.Node) bool { return HasCalls(n) && r.last.LayoutChanged(n) }) {
+	if !slices.ContainsFunc(r.operators, func(n *dsl.Node) bool { return HasCalls(n) && r.last.Fingerprints.LayoutChanged(n) }) {
 		return nil
 	}
 	if r.stored == nil {
@@ -221,7 +221,7 @@ func (r *rewind) planOperators() {
 	// Operators whose earlier windows had UTC's bounds move to their time zone only if all input is read again, since
 	// windows that stay would overlap the new windows. All operators move or none does, since a join may pair their
 	// windows.
-	former := slices.DeleteFunc(slices.Clone(r.operators), func(n *dsl.Node) bool { return !r.last.HasFormerGrid(n) })
+	former := slices.DeleteFunc(slices.Clone(r.operators), func(n *dsl.Node) bool { return !r.last.Operators.HasFormerGrid(n) })
 	if r.to == columnar.MinTime && r.readsAllAgain(former) {
 		r.rezoned = former
 	}

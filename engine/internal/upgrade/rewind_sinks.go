@@ -29,7 +29,7 @@ func (r *rewind) planSinkEffects(ctx context.Context) {
 		if readers := r.readersOfSink(n); readers != nil {
 			effect += "; the old records are skipped by " + strings.Join(readers, ", ")
 		}
-		box := r.Recorded.Epoch.Outboxes[r.last.StableName(n)]
+		box := r.Recorded.Epoch.Outboxes[r.last.Names.Of(n)]
 		v := r.verdicts[n]
 		if v.Reason != "" && (listsRows(n) || r.to == columnar.MinTime) {
 			r.restarted = append(r.restarted, n)
@@ -82,7 +82,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 			return r.planEmptying(n)
 		}
 		if !c.isNew && c.was.Rows == committed.Refreshing && c.was.Keys == c.now.Keys { // as after an earlier rewind
-			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, c.was.Sweep) })
+			r.refreshes = append(r.refreshes, func() { r.last.Fingerprints.BeginRefresh(n, c.was.Sweep) })
 		} else if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
 			r.refuse(n, "%s, and %s does not keep all of its rows; first run this file, which says what to do about that, and then rewind", c.reason(), c.table.Name)
 		}
@@ -101,12 +101,12 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		effect, asOf = "all rows in "+targetText(n)+" are written again with their present values", "as it is now"
 	}
 	const staying = "; keys that are new since stay, even if the pipeline no longer produces them"
-	mark := func() { delete(r.last.Fingerprints.Targets, r.last.TargetID(n)) } // the workers then treat the target as new
+	mark := func() { delete(r.last.Fingerprints.Next.Targets, r.last.Names.TargetID(n)) } // the workers then treat the target as new
 	switch {
 	case c.isNew:
 		effect = targetText(n) + " gets the table " + asOf + ", and then its changes"
 	case r.plan.ListsOwnKeys(n):
-		mark = func() { r.last.BeginRefresh(n, true) }
+		mark = func() { r.last.Fingerprints.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
 		if column, _ := n.WindowKey(); column != "" && !n.TakesCorrections && !r.hasAllInput(n) {
 			effect += ", except final windows whose input is gone"
@@ -116,7 +116,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 	case shared:
 		effect += staying
 	default:
-		mark = func() { r.last.BeginRefresh(n, false) }
+		mark = func() { r.last.Fingerprints.BeginRefresh(n, false) }
 		effect += staying
 	}
 	r.refreshes = append(r.refreshes, mark)
@@ -125,7 +125,7 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 
 // planEmptying is planTableSink for a target whose keys are all deleted, so that no edit of its table or key matters.
 func (r *rewind) planEmptying(sink *dsl.Node) (effect string) {
-	r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(sink, true) })
+	r.refreshes = append(r.refreshes, func() { r.last.Fingerprints.BeginRefresh(sink, true) })
 	if sink.Sink.Topic != "" && r.readsAllAgain([]*dsl.Node{sink}) { // the mark shows queries that all earlier records are outdated
 		r.repeating = append(r.repeating, sink)
 	}
@@ -134,7 +134,7 @@ func (r *rewind) planEmptying(sink *dsl.Node) (effect string) {
 
 // planOpenWindows is planTableSink for an operator that forgets final windows.
 func (r *rewind) planOpenWindows(sink *dsl.Node) (effect string) {
-	r.refreshes = append(r.refreshes, func() { r.last.Reopened = append(slices.Clip(r.last.Reopened), reopenedAs(r.last, sink)) })
+	r.refreshes = append(r.refreshes, func() { r.last.Sinks.Reopen(reopenedAs(r.last, sink)) })
 	effect = "the windows that are open at that time, and all later ones, are written again to " + targetText(sink)
 	if !sweepsOpenWindows(r.plan, sink) {
 		return effect + "; rows that the pipeline no longer produces stay there"

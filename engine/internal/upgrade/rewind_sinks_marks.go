@@ -37,7 +37,7 @@ func (r *rewind) markSinks(ctx context.Context) error {
 			return fmt.Errorf("sink %s: find the results that are written again: %w", n.Name, err)
 		}
 		if repeats {
-			r.last.Rewound(n, *m)
+			r.last.Rewinds.Rewound(n, *m)
 		}
 	}
 	return nil
@@ -53,9 +53,9 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 	if r.atPoint() && len(r.chain.point) == 1 && sink.Table == nil {
 		m.From = new(columnar.MinTime)
 		m.Starts, err = r.endsAt(ctx, r.chain.point, sink.Sink.Topic, m)
-		earlier := r.last.Rewinds[sink.Sink.Topic]
+		earlier := r.last.Rewinds.Marks[sink.Sink.Topic]
 		if !r.chain.point[0].Marked { // all existing marks are newer than the point
-			r.last.ForgetMarks(sink.Sink.Topic)
+			r.last.Rewinds.ForgetMarks(sink.Sink.Topic)
 		} else {
 			m.Inexact = m.FollowsRewind(earlier)
 		}
@@ -67,7 +67,7 @@ func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (r
 	}
 	spared := r.sparedUntil(writers)
 	if holder := dating.Holder; holder != nil && (len(r.gaps) == 0 || plan.Windowed(holder) && r.backfillPlan.spared[holder] != nil) {
-		at, _ := r.last.EmittedBy(holder)
+		at, _ := r.last.Operators.EmittedBy(holder)
 		// Beside an endless source the end of a file closes windows, and the backfill does not record which.
 		m.Inexact = !r.plan.Graph.Bounded() && slices.ContainsFunc(upstream, func(n *dsl.Node) bool { return r.keepsPosition(n) && n.Source.Bounded })
 		if m.Inexact && at == columnar.MinTime {
@@ -123,7 +123,7 @@ func (r *rewind) spareByStart(sink *dsl.Node, m *outputs.Mark, s *plan.Spared, a
 		switch column, from, exact := dating.Bound(s.Open); {
 		case !r.plan.Graph.Bounded():
 		case exact:
-			r.last.Rewound(sink, outputs.Mark{TopicID: m.TopicID, Offsets: m.Offsets, Column: column, From: &from})
+			r.last.Rewinds.Rewound(sink, outputs.Mark{TopicID: m.TopicID, Offsets: m.Offsets, Column: column, From: &from})
 		default:
 			m.Inexact = true
 		}
@@ -137,8 +137,8 @@ func (r *rewind) spareByStart(sink *dsl.Node, m *outputs.Mark, s *plan.Spared, a
 func (r *rewind) readsAllAgain(sinks []*dsl.Node) bool {
 	for n := range plan.Feeding(r.plan.Graph, sinks...) {
 		switch {
-		case n == nil || n.Kind == dsl.Source && (r.plan.IsTableSource(n) || r.last.IsUnread(n) && r.positionsOf(n) == nil):
-		case r.backfillPlan.spared[n] != nil || len(r.last.FormerInputs(n)) > 0:
+		case n == nil || n.Kind == dsl.Source && (r.plan.IsTableSource(n) || r.last.Positions.IsUnread(n) && r.positionsOf(n) == nil):
+		case r.backfillPlan.spared[n] != nil || len(r.last.Provenance.FormerInputs(n)) > 0:
 			return false
 		case n.Kind == dsl.Source && (!r.hasAllInput(n) || r.keepsPosition(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })):
 			return false
@@ -158,7 +158,7 @@ func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, e
 	first, held := columnar.MaxTime, columnar.MaxTime
 	for _, n := range nodes {
 		if plan.EmitsByWatermark(n) {
-			at, _ := r.last.EmittedBy(n)
+			at, _ := r.last.Operators.EmittedBy(n)
 			held = min(held, at)
 		}
 		for _, c := range r.positionsOf(n) {

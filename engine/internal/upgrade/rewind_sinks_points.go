@@ -72,8 +72,8 @@ func (r *rewind) dependsOnlyOnOffsets() bool {
 // hasAllPoints reports whether the pipeline has recorded points since its beginning, and all are too late. The beginning is
 // then no further back than a point would be.
 func (r *rewind) hasAllPoints() bool {
-	points := r.last.RewindPoints()
-	return r.last.ProducersAfter(0) != nil && (len(points) == 0 && !r.shard.Distributed() || len(points) > 0 && slices.ContainsFunc(points[0], r.isTooLate))
+	points := r.last.Rewinds.Points()
+	return r.last.Rewinds.ProducersAfter(0) != nil && (len(points) == 0 && !r.shard.Distributed() || len(points) > 0 && slices.ContainsFunc(points[0], r.isTooLate))
 }
 
 // explainPoint says in the plan why the sources go back further than asked.

@@ -83,7 +83,7 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 // positionOther plans the rewind of a source that reads no topic.
 func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 	n := s.node
-	if r.last.IsUnread(n) {
+	if r.last.Positions.IsUnread(n) {
 		s.effect.Effect = "nothing of it has been read"
 		return nil
 	}
@@ -107,7 +107,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 		if read.retired != nil {
 			r.retired[n] = *read.retired
 		}
-		r.last.RegainRows(n, func(files map[string][]byte) bool { return r.hasAgain(ctx, s, files) })
+		r.last.Provenance.RegainRows(n, func(files map[string][]byte) bool { return r.hasAgain(ctx, s, files) })
 		r.restart(s)
 	default:
 		s.effect.Replayed, s.effect.Effect = read.Rows, "it has no time of writing, so it keeps its position"
@@ -145,8 +145,8 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 func (r *rewind) restart(s *sourcePlan) {
 	source := r.sources[s.node]
 	again, able := source.(connector.Restarter)
-	for _, split := range withRetired(s.node, source, s.splits, r.last.PositionsOf(s.node.Name)) {
-		was := r.last.Position(s.node, split.ID)
+	for _, split := range withRetired(s.node, source, s.splits, r.last.Positions.Of(s.node.Name)) {
+		was := r.last.Positions.At(s.node, split.ID)
 		if !able || !again.Restarts(split, was.Position) {
 			r.refuse(s.node, "it cannot begin again at %s, as after a file was rotated; to read what it has now, give the source another name", split.ID)
 			return

@@ -57,9 +57,9 @@ func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 		if p.holes.Possible || at < p.end && r.plan.NeedsReplacedRecords(n) {
 			counted := p
 			counted.end = min(p.end, r.firstOutdated(p.tp))
-			r.rewound = append(r.rewound, rewoundPartition{counted, n, p.highestBefore(n, p.holes.End, r.last)})
+			r.rewound = append(r.rewound, rewoundPartition{counted, n, p.highestBefore(n, p.holes.End, &r.last.Positions)})
 		}
-		if c := p.compaction(n, r.plan.IsTableSource(n), r.last); c != nil {
+		if c := p.compaction(n, r.plan.IsTableSource(n), &r.last.Positions); c != nil {
 			r.compacted[p.tp.String()] = *c
 		}
 	}
@@ -85,9 +85,9 @@ func (r *rewind) offsetsAtTime(ctx context.Context, partitions []partitionReplay
 // positionPartition adds a target position at the offset at. It first raises the offset to the partition's origin and
 // to the end of a table's snapshot, and limits it to what was read. It returns the resulting offset.
 func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partitionReplay, at int64) (_ int64, err error) {
-	c := &targetPosition{source: n, split: p.split, was: r.last.Position(n, p.split.ID)}
+	c := &targetPosition{source: n, split: p.split, was: r.last.Positions.At(n, p.split.ID)}
 	at = max(at, p.origin)
-	switch origin, _ := r.last.Origin(p.tp); {
+	switch origin, _ := r.last.Positions.Origin(p.tp); {
 	case !r.plan.HasSnapshot(n):
 	case origin.Snapshot == nil:
 		at, r.changed[n] = p.end, true

@@ -69,12 +69,12 @@ func (r *rewind) lowerEnds(b *backfill) map[committed.SplitKey]dataflow.SplitRep
 	lowered := map[committed.SplitKey]dataflow.SplitReport{}
 	for _, f := range r.plan.Sources {
 		n, limit := f.Head, r.followedLimit(f.Head)
-		for split := range r.last.PositionsOf(n.Name) {
+		for split := range r.last.Positions.Of(n.Name) {
 			key := committed.SplitKey{Source: n.Name, Split: split}
 			if end, ok := b.ends[key]; ok && r.positions[key] == nil && end.Watermark > limit {
 				end.Watermark = limit
 				b.ends[key] = end
-				was := r.last.Position(n, split)
+				was := r.last.Positions.At(n, split)
 				lowered[key] = dataflow.SplitReport{
 					Node: n, Split: connectors.Split{ID: split}, Position: was.Position, Watermark: limit, Superseded: was.Superseded, Finished: was.Finished,
 				}
@@ -90,7 +90,7 @@ func (r *renewal) addLowered(lowered map[committed.SplitKey]dataflow.SplitReport
 		if renewed, ok := r.positions[key]; ok {
 			report.Position = renewed.Position
 		}
-		report.Watermark = max(report.Watermark, backfill.Position(report.Node, key.Split).WatermarkOrMin())
+		report.Watermark = max(report.Watermark, backfill.Positions.At(report.Node, key.Split).WatermarkOrMin())
 		r.positions[key] = report
 	}
 }

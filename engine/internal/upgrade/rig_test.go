@@ -93,7 +93,7 @@ func (l *life) replay(p *planner, source *dsl.Node) *replay {
 	for tp, end := range p.Recorded.Epoch.OffsetsIn(p.plan.SourceTopics(source)) {
 		r.partitions = append(r.partitions, partitionReplay{split: connectors.Split{ID: tp.String()}, tp: tp, logStart: l.trimmed[tp.Topic], end: end})
 	}
-	r.gaps = topicGaps(source, r.partitions, p.plan.IsTableSource(source), p.last)
+	r.gaps = topicGaps(source, r.partitions, p.plan.IsTableSource(source), &p.last.Positions)
 	return r
 }
 
@@ -110,7 +110,7 @@ func (l *life) run(file string) {
 	epoch := p.last.Next(l, 1)
 	for _, f := range p.plan.Sources {
 		split := connectors.Split{ID: string(p.plan.SourceTopics(f.Head)) + "/0"}
-		l.must(p.last.AddSplits(f.Head, []connectors.Split{split}))
+		l.must(p.last.Topics.AddSplits(f.Head, []connectors.Split{split}))
 		l.must(epoch.AddSplit(f.Head, split.ID, committed.SplitState{Known: true, Position: committed.PositionOf(daysRead), Watermark: noon(daysRead - 1)}))
 		read := &eventtime.IndexUpdate{Highest: columnar.MinTime}
 		for day := range int64(daysRead) {
@@ -126,7 +126,7 @@ func (l *life) run(file string) {
 		watermarks[n] = noon(daysRead - 1)
 		if !n.Op.Regroups {
 			layout := &statestore.StateLayout{Version: n.Op.StateVersion, Text: n.Op.StateLayout}
-			l.stored[p.last.StableName(n)] = &storedState{keys: map[uint64]struct{}{0: {}}, layout: layout}
+			l.stored[p.last.Names.Of(n)] = &storedState{keys: map[uint64]struct{}{0: {}}, layout: layout}
 		}
 	}
 	l.must(epoch.AddEpoch(watermarks))

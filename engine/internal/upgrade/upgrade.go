@@ -169,7 +169,7 @@ func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
 func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*planner, error) {
 	p, err := newPlanner(ctx, envOf(s, s.Log.Preview()), policy)
 	if err == nil {
-		s.Last.Dropped = nil // an earlier take-over may have listed dropped state without committing the list
+		s.Last.Names.Dropped = nil // an earlier take-over may have listed dropped state without committing the list
 		_, err = s.Last.Load(p.Recorded)
 	}
 	if err == nil {
@@ -264,9 +264,9 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
 	return last.Names != nil && last.Rewinding == nil && last.Lacking == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
-		len(p.planOutboxes()) == 0 && len(p.planReplacedSources()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
+		len(p.planOutboxes()) == 0 && len(p.planReplacedSources()) == 0 && len(p.last.Names.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
-		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints) &&
+		maps.Equal(last.Layouts, p.last.Fingerprints.LayoutHashes()) && p.last.Fingerprints.Next.Equal(last.Fingerprints) &&
 		!slices.ContainsFunc(p.plan.TableSinks(), p.lacksRows) && !slices.ContainsFunc(p.plan.Graph.Nodes, p.clockWasAhead) && !p.past.hasUnfitPart()
 }
 
@@ -282,7 +282,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err != nil {
 		return nil, nil, err
 	}
-	s.Last.Dropped = nil
+	s.Last.Names.Dropped = nil
 	if err := s.LoadEpoch(p.Recorded); err != nil {
 		return nil, nil, err
 	}
@@ -321,7 +321,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	}
 	if b := p.setBack; b != nil {
 		p.logger.Warn(b.warning)
-		p.last.ReopenSpared(p.plan.KeyedFrom(b.sources...), b.to)
+		p.last.Provenance.ReopenSpared(p.plan.KeyedFrom(b.sources...), b.to)
 	}
 	if err := w.planBackfills(ctx, p); err != nil {
 		return nil, nil, err
@@ -369,10 +369,10 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 // work.
 func (p *planner) schedule(found []OperatorState) *Work {
 	w := &Work{replays: p.replays, acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
-	p.last.Dropped = append(p.last.Dropped, p.past.abandoned()...)
+	p.last.Names.Dropped = append(p.last.Names.Dropped, p.past.abandoned()...)
 	for _, s := range found {
 		if s.dropped {
-			p.last.Dropped = append(p.last.Dropped, s.stableName)
+			p.last.Names.Dropped = append(p.last.Names.Dropped, s.stableName)
 		}
 		w.rebuilding, w.reloading = union(w.rebuilding, s.rebuilds), union(w.reloading, s.reloads)
 		if s.Source && s.connector != nil && s.Fate != StateDoubtful {
