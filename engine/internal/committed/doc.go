@@ -21,15 +21,23 @@
 //
 // # Files
 //
-//	epoch*.go        Epoch and Outcome; the records of the splits topic; stable names, history, verdicts
+//	epoch*.go        Epoch and Outcome; the records of the splits topic; history, deltas, side records
 //	log*.go          Log: creating and reading the pipeline's topics; following another worker's epochs
 //	recovery_*.go    what a take-over finds: moved offsets, lost records, recreated and restored topics
-//	fingerprint*.go  hashes that show which state and which sinks an edit affects
-//	state_*.go       for each operator: what it has emitted, which inputs it has had, which rows it lacks; replacing state
-//	source_*.go      for each source: where it began, matched topics, marks, intakes, arrival times, the index of event times
-//	sink_*.go        for each sink: its outbox, its refreshes, and checks of its topic
+//	state_switch*.go Switch: replacing the state of operators
 //	shards*.go       the records of several shards, merging them at a cut, and ending a broken layout
-//	rewind*.go       the points to which a pipeline can return, outdated records, and holes from compaction
+//
+// Each part of an [Epoch] has a type, whose comment gives its design:
+//
+//	names*.go        Names: the stable names of nodes, targets and intakes
+//	fingerprint*.go  Fingerprinter: hashes that show which state and which sinks an edit affects
+//	verdicts*.go     VerdictRecords: the nodes that are stale or broken
+//	topics*.go       Topics: topic IDs, and the topics that patterns match
+//	positions*.go    Positions: each split's position, watermark, marks, origin and index of event times
+//	operators*.go    OperatorProgress: what each operator has emitted, and which steps it has left
+//	provenance*.go   Provenances: which inputs each node has had, and which rows it lacks
+//	sink*.go         SinkRecords: handles, outboxes, refreshes and ledgers; checks of the sinks' topics
+//	rewind*.go       Rewinds: the points to which a pipeline can return, outdated records, and holes from compaction
 //
 // # Terms
 //

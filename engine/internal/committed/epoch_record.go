@@ -69,12 +69,12 @@ type Record struct {
 	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 	Names    StableNames       `json:"names,omitempty"`
-	// Emitted holds the earliest event time that each operator still accepts, by stable name; see state_emitted.go.
+	// Emitted holds the earliest event time that each operator still accepts, by stable name; see operators.go.
 	Emitted map[string]int64 `json:"written,omitempty"`
 	// Ended holds the operators whose input has ended while other input goes on, by stable name.
 	Ended map[string]bool `json:"ended,omitempty"`
 	// FormerGrids holds the latest event time in each operator's windows of a former grid, by stable name; see
-	// state_former_grid.go.
+	// operators_former_grid.go.
 	FormerGrids map[string]int64 `json:"former_grids,omitempty"`
 	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
@@ -217,7 +217,7 @@ type Recorded struct {
 	adopted        []string // source topics that the scan treats as new; see recovery_recreated_topics.go
 	beforeAdoption *Record  // Epoch as it was committed; nil unless a topic is adopted or restored, or has left or returned
 
-	// See source_topic_patterns.go.
+	// See topics_patterns.go.
 	selected []string // the sorted topics that exist and that the sources read
 	left     []string // the topics that have left since the last epoch
 

@@ -8,7 +8,7 @@ import (
 // VerdictRecords holds the verdicts on nodes. A node is stale if it differs from what a fresh start would have built, and
 // neither the pipeline file nor its state shows that any longer. So the epoch that learns of the difference records a
 // verdict, which later epochs repeat until the node is rebuilt or removed. For sources and sinks, see
-// epoch_verdicts_connectors.go.
+// verdicts_connectors.go.
 type VerdictRecords struct {
 	plan  *plan.Plan
 	names *Names

@@ -27,8 +27,8 @@ type Provenances struct {
 // state shows that, and it must outlast any number of edits. It is stored as a side record, which changes only while the
 // pipeline is not distributed.
 type provenance struct {
-	Inputs []Input      `json:"inputs,omitempty"` // see state_provenance_inputs.go
-	Losses []StateLoss  `json:"losses,omitempty"` // see state_provenance_losses.go
+	Inputs []Input      `json:"inputs,omitempty"` // see provenance_inputs.go
+	Losses []StateLoss  `json:"losses,omitempty"` // see provenance_losses.go
 	Spared *plan.Spared `json:"spared,omitempty"`
 }
 

@@ -5,7 +5,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// A verdict records that a node is stale or broken; see epoch_verdicts.go. The verdict on a source or sink has a record
+// A verdict records that a node is stale or broken; see verdicts.go. The verdict on a source or sink has a record
 // of its own, because it must commit when no epoch can: while the present pipeline file is refused, or while other shards
 // are missing. The verdict on an operator that has stopped a run is stored in the same way.
 
