@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/operators"
@@ -105,7 +107,7 @@ func producedBytes(req kmsg.Request, topic string) (bytes int64) {
 // stalled is an operator that takes no rows before resume is closed.
 type stalled struct {
 	operators.Operator
-	operators.PartialProcessor
+	operator.PartialProcessor
 	resume <-chan struct{}
 }
 
@@ -121,9 +123,9 @@ func stallUntilCombined(t *testing.T) func(*operators.Plan) {
 		newOperator, newCombiner := p.New, p.Combine.New
 		p.New = func() (operators.Operator, error) {
 			op, err := newOperator()
-			return stalled{op, op.(operators.PartialProcessor), ctx.Done()}, err
+			return stalled{op, op.(operator.PartialProcessor), ctx.Done()}, err
 		}
-		p.Combine.New = func(scratch *statestore.View) (operators.Combiner, error) {
+		p.Combine.New = func(scratch *statestore.View) (traits.Combiner, error) {
 			resume()
 			return newCombiner(scratch)
 		}
@@ -143,7 +145,7 @@ func TestAHotKeyIsCombinedBeforeTheExchange(t *testing.T) {
 		t.Run("a combiner panics", func(t *testing.T) {
 			broken = runHotKey(t, 2, func(p *operators.Plan) {
 				create := p.Combine.New
-				p.Combine.New = func(scratch *statestore.View) (operators.Combiner, error) {
+				p.Combine.New = func(scratch *statestore.View) (traits.Combiner, error) {
 					if !failed.Swap(true) {
 						panic("a bug")
 					}

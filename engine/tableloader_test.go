@@ -17,7 +17,7 @@ func TestLookupNeedsTableLoader(t *testing.T) {
 	if err == nil {
 		defer trial.Close()
 	}
-	const want = "operator sums: its plan sets Lookup, but the operator type sums does not implement operators.TableLoader"
+	const want = "operator sums: its plan sets Lookup, but the operator type sums does not implement operator.TableLoader"
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}

@@ -23,11 +23,3 @@ type KeyReader interface {
 	// be listed in parts: longer keys that begin with it, none of which is a prefix of another.
 	ListKeys(partition int32, from []byte, limit int) ([][]byte, error)
 }
-
-// TableHolder is an Operator that keeps the table of a Plan.Changes input in its state. Often no
-// other operator stores that table, so the engine serves it from here, under the name of its source.
-type TableHolder interface {
-	// HeldTable returns a reader of the input's rows, by the input's columns in Plan.Key. The rows
-	// have the input's schema. It is called after Open.
-	HeldTable(input int) KeyReader
-}

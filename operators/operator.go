@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
@@ -60,22 +61,10 @@ type PlanInput struct {
 	Inputs    []*columnar.Schema // in the order of Spec.Inputs
 	EventTime []bool             // whether each input carries event time
 	Tables    []*Table           // per input; nil for a stream
-	Changes   []bool             // whether each input is eligible for Plan.Changes
-	Whole     []bool             // whether such an input is always read in full, and so has no versions
-	Derived   []bool             // whether stateless operators run on its changes first
-	Dated     []bool             // whether it is eligible for Plan.Dated
 	Config    spec.Config
 
-	// Watermarks tells of each input that is a table whether its sources have event time.
-	Watermarks []bool
-	// ByCommit is set if the inputs are eligible for Plan.ByCommit.
-	ByCommit bool
-	// ReadOrder is set if a row is newer than the rows that were read before it, whatever their event times. That
-	// holds for the changes of a source with `table`, and for the time of arrival.
-	ReadOrder bool
-	// AnyOrder is set if nothing bounds how late a stream's rows can be. A plan with Timing is then refused, unless it has a
-	// Lateness.
-	AnyOrder bool
+	// Offers is for the built-in operators, and not supported.
+	traits.Offers
 }
 
 // Table describes an input or output whose rows are valid until they are replaced.
@@ -102,20 +91,6 @@ type Plan struct {
 	// Table is set if a keyed operator emits a table. A stateless operator inherits it from its
 	// input, and sets it only to change or remove the key.
 	Table *Table
-	// Unordered declares that a key's new row in Table can precede the retraction of its old one, within an
-	// epoch. Operators accept that anyway; sinks get such a table through a gather.
-	Unordered bool
-	// Regroups declares that a keyed operator emits the table that it reads, and keeps nothing
-	// beyond an epoch.
-	Regroups bool
-	// FollowsTables declares that a keyed operator which emits a table takes its streams as tables that only grow. It
-	// gets watermarks like an operator that reads only tables, and a rebuild takes its tables from their state.
-	FollowsTables bool
-	// EmitsChanges declares that a keyed operator turns each epoch's changes of a table into a stream, in
-	// FlushEpoch. It needs none of the table's earlier rows, and the watermark is passed on after its own.
-	EmitsChanges bool
-	// OnlyPorts declares that the main port emits nothing, so no node may read it.
-	OnlyPorts bool
 
 	// Class is the operator's class. Its zero value means Exact only for a stateless operator, one
 	// with Timing, or if SetClass is true; any other is taken to be Arrival.
@@ -129,38 +104,6 @@ type Plan struct {
 	// Positions requests Batch.Pos, for instance to break ties. An operator that emits at most
 	// one row per input row should request it and pass it on; behind any other, Pos is nil.
 	Positions bool
-	// Expires declares that a keyed operator without Timing deletes keys by the watermark. It gets
-	// Batch.Before, and its last watermark before MaxTime is the highest that any of its splits has reached.
-	Expires bool
-	// ReadsClock declares that the table of a keyed operator changes as time passes, or that its stream has results
-	// of timers on the clock. It must implement ClockReader.
-	ReadsClock bool
-	// RisingTimes makes event times non-decreasing within each split. If the source declares no
-	// event time, the record timestamp is used where there is one.
-	RisingTimes bool
-	// KeepsNewest declares that a keyed operator emits a table of each key's newest row by the rows' own event times,
-	// in any order of arrival. It excludes RisingTimes.
-	KeepsNewest bool
-	// Changes marks table inputs for which Process receives every change that the source read,
-	// instead of each epoch's net result. A change's event time is when it takes effect:
-	// non-decreasing within its split, and below SinceEver if it is valid from the beginning of
-	// time. Changes are never late. The operator may implement TableWatcher.
-	Changes []bool
-	// Dated is set if the operator takes the Changes below SinceEver for versions rather than a snapshot.
-	// They then keep the times of their rows, minus Ever, even if those decrease.
-	Dated bool
-	// Lookup is set if the operator joins stream rows with whatever its table inputs hold at that
-	// moment. It must implement TableLoader, and gets no watermark before TableLoaded.
-	Lookup bool
-	// ByCommit is set if the operator joins a stream with the Changes of a table of the same changefeed, by its commit
-	// clock (see connectors.ChangefeedRead). The changes' event times, TableWatermark and Truncate are on that clock, so a
-	// truncation can follow changes of its own time. The stream has a further, last column with each row's stamp.
-	// Rows that follow FlushEpoch have no stamp below that of an earlier change. The watermark is passed on after
-	// FlushEpoch, which must emit all rows whose stamps are below the last TableWatermark.
-	ByCommit bool
-	// Calls is the number of calls to a remote service that a Caller has in flight at most. The engine then
-	// keeps the batches and queues before it short.
-	Calls int
 	// Warnings are lint findings for a valid configuration.
 	Warnings spec.Errors
 
@@ -169,22 +112,11 @@ type Plan struct {
 	// non-nil list means one global key.
 	Key [][]string
 
-	// Before and After are stateless, InPlace stages around a keyed operator with one input. Before
-	// computes its keys, and for Corrected windows it can repeat rows: the rest of the plan reads Before.Output in place of the input. After reads
-	// Output, and gives the rows of the main port; state does not depend on it. They run as the nodes
-	// NAME.keys and NAME.results, whose failed rows count as the operator's.
-	Before, After *Plan
-	// BeforeEach is Before for an operator with named inputs. It has a stage or nil for each, which runs as the
-	// node NAME.INPUT_keys. An input with Changes cannot have one.
-	BeforeEach []*Plan
-
 	// Timing is set by a keyed operator that uses event time.
 	Timing *Timing
 	// Corrected is set in place of Timing by an operator whose windows never close, so that its results are a table. It only
 	// describes those windows.
 	Corrected *Timing
-	// Combine is set by a keyed operator whose rows can be reduced before they travel to its tasks.
-	Combine *Combining
 
 	// StateVersion and StateLayout identify the state's format: a change of either
 	// makes old state unusable, except for the versions that OldestState admits.
@@ -196,9 +128,6 @@ type Plan struct {
 	// read that state, and otherwise says what has changed and what to do. The stored layout is then
 	// replaced by StateLayout, although the values are as they were.
 	ReadsLayout func(stored string) error
-	// Holds is set if the operator buffers rows whose columns StateLayout does not name. It returns a new
-	// HeldRows for the given Context.Wanted, which has an element for each input.
-	Holds func(wanted [][]string) HeldRows
 
 	// KeepsEventTime declares that output rows keep the event time of an input row (filter,
 	// map) or get one from the operator (aggregate on_close: end - 1).
@@ -208,15 +137,11 @@ type Plan struct {
 	// moves rows uses Traces.Gather. Otherwise the engine emits the rows without trace contexts.
 	KeepsTraces bool
 
-	// Final, if set, changes p, a copy of this plan, for a run that needs only the final results: its input is
-	// bounded, its state ends with it, and no operator sends this one a retraction. wanted lists the output
-	// columns that are read. The new operator must be a TableScanner, even for a stream. It is scanned once, after
-	// its last row, and may then drop its state. It retracts nothing, and the scan repeats no row that it has emitted.
-	// With Positions, Final is called only if each row has a position of its own.
-	Final func(p *Plan, wanted []string)
-
 	// New creates an instance. It is called once per task, and again after an abort.
 	New func() (Operator, error)
+
+	// Traits is for the built-in operators, and not supported.
+	traits.Traits[Plan]
 }
 
 // PassesTimes reports whether output rows have the time of an input row while the operator
@@ -284,7 +209,7 @@ type Operator interface {
 	Close() error
 }
 
-// ErrUnfinished may be returned by Watermark, TableWatermark and TableLoaded, once Context.State.EpochFull,
+// ErrUnfinished may be returned by Watermark, once Context.State.EpochFull,
 // to emit a large result in steps. The call must have made progress, and stored it per state partition. The
 // engine holds the watermark back, commits, and repeats the call: after an abort or a restart on a new
 // instance, which can have other partitions, and possibly with a later time. Rows can arrive in between.
@@ -308,59 +233,6 @@ type Forecaster interface {
 	// time delays results. It is called between epochs, when no call is unfinished, and changes no state.
 	NextDue() int64
 }
-
-// ClockReader is an Operator with Plan.ReadsClock. Its times are those of the pipeline's clock, in microseconds.
-type ClockReader interface {
-	EpochFlusher
-	// SetClock sets the time as of which FlushEpoch emits the table. It precedes the first FlushEpoch, but can
-	// follow rows. The time rises with each call, and is committed with the state. For a stream it stands
-	// still in a rebuild, and is columnar.MaxTime at the end of bounded input.
-	SetClock(now int64) error
-	// NextChange returns a time before which the table stays as it is unless it gets a row. It follows FlushEpoch.
-	NextChange() int64
-}
-
-// Completer is an Operator that builds a table from full snapshots (see columnar.Positions.Reading).
-type Completer interface {
-	// Complete is called after the last row of a snapshot, which may be empty. Table rows that the
-	// snapshot lacks are deleted. A snapshot that is not completed before the next begins has no effect.
-	Complete(reading int64) error
-}
-
-// Merger is a Completer that can apply a snapshot of which some rows are unknown.
-type Merger interface {
-	// Merge is like Complete, but keeps the rows that the snapshot lacks.
-	Merge(reading int64) error
-}
-
-// Truncater is an Operator that reads the changes of a table source which can be emptied at once.
-type Truncater interface {
-	// Truncate deletes all rows. at is later than the event time of every change so far, and no later than
-	// any that follows. It may return ErrUnfinished, and need not store its progress: no change arrives
-	// before it has finished, and after a failure it begins again.
-	Truncate(at int64) error
-}
-
-// TableWatcher is an Operator that tracks the progress of its Plan.Changes inputs.
-type TableWatcher interface {
-	// TableWatermark signals that no further change will take effect before t. Watermark is
-	// never called with a later time.
-	TableWatermark(t int64, out Output) error
-}
-
-// TableLoader is an Operator with Plan.Lookup, which buffers stream rows until its table is loaded.
-type TableLoader interface {
-	// TableLoaded is called once per instance, when Process has received the table as computed from
-	// all that its sources held at the start. It is called again only after ErrUnfinished.
-	TableLoaded(out Output) error
-}
-
-// SinceEver precedes all event times of streams. A change that is valid from the beginning of time
-// has its own time minus Ever, which is below SinceEver and preserves the order of such changes.
-const (
-	SinceEver = -1 << 59
-	Ever      = 1 << 60
-)
 
 // TableScanner is an Operator that emits a table and can list all of its rows from state. When a
 // pipeline is edited behind such a table, the engine brings sinks and other tables up to date from

@@ -21,7 +21,7 @@ import (
 
 // tableSource reads a file, or all files of a pattern, as a table. Tailing would miss changed and
 // deleted rows, so it rescans all files as one split whenever any of them changes. The downstream
-// operator computes the difference (see operators.Completer).
+// operator computes the difference (see operator.Completer).
 // lake.Rescanner decides when.
 type tableSource struct {
 	sourceOptions

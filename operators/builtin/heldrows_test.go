@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
@@ -106,7 +107,7 @@ func heldChangelog(t *testing.T, plan *operators.Plan, schema *columnar.Schema, 
 	return waiting, released
 }
 
-func audit(t *testing.T, rows operators.HeldRows, records changelog) string {
+func audit(t *testing.T, rows traits.HeldRows, records changelog) string {
 	var entries statestore.EntryReader
 	for again := true; again; again = rows.Again() {
 		for _, r := range records {

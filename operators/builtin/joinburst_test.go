@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
@@ -32,14 +33,14 @@ func (e epochSizes) Process(input int, b *columnar.Batch, _ operators.Output) er
 func (e epochSizes) Watermark(t int64, _ operators.Output) error { return e.Operator.Watermark(t, e) }
 
 func (e epochSizes) TableWatermark(t int64, _ operators.Output) error {
-	if w, ok := e.Operator.(operators.TableWatcher); ok {
+	if w, ok := e.Operator.(operator.TableWatcher); ok {
 		return w.TableWatermark(t, e)
 	}
 	return nil
 }
 
 func (e epochSizes) TableLoaded(operators.Output) error {
-	return e.Operator.(operators.TableLoader).TableLoaded(e)
+	return e.Operator.(operator.TableLoader).TableLoaded(e)
 }
 
 func (e epochSizes) FlushEpoch(operators.Output) error {

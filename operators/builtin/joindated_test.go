@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/operatortest"
 )
@@ -22,7 +23,7 @@ func withDatedTable(c operatortest.Case) operatortest.Case {
 // sendBacklog commits rows that a split of the table held at the first start.
 func (r *tableRig) sendBacklog(split int32, rows ...rigRow) {
 	for i := range rows {
-		rows[i].at -= operators.Ever
+		rows[i].at -= operator.Ever
 	}
 	r.split = split
 	r.send(1, 0, rows)
@@ -60,7 +61,7 @@ func TestDatedBacklogIsTruncated(t *testing.T) {
 	for _, budget := range []int64{0, rigUnlimited} {
 		r := newTableRig(t, withDatedTable(indexedCase("id")), budget)
 		r.sendBacklog(0, rigRow{k: 1, at: 10}, rigRow{k: 2, at: 50})
-		r.finish(func() error { return r.op.(operators.Truncater).Truncate(51 - operators.Ever) })
+		r.finish(func() error { return r.op.(operator.Truncater).Truncate(51 - operator.Ever) })
 		r.sendBacklog(0, rigRow{k: 3, at: 20}, rigRow{k: 4, at: 30})
 		r.expectVersions(map[int64]int64{10: 3, 30: 4, 60: 4})
 	}
@@ -96,7 +97,7 @@ func TestDatedBacklogOnDiskIsPassedOnce(t *testing.T) {
 	ask(versions - 5)
 	r.op.(interface{ ExpectWatermark(int64) }).ExpectWatermark(versions - 10)
 	r.finish(func() error {
-		err := r.op.(operators.TableWatcher).TableWatermark(versions, r.out)
+		err := r.op.(operator.TableWatcher).TableWatermark(versions, r.out)
 		if errors.Is(err, operators.ErrUnfinished) && r.steps == 0 {
 			ask(versions - 8)
 			checkRigRows(t, "the result before the versions have advanced", r.out, rigOutput{})

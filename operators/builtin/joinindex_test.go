@@ -3,6 +3,7 @@ package builtin
 import (
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/operatortest"
 )
@@ -31,7 +32,7 @@ func TestJoinIndexFollowsVersions(t *testing.T) {
 		if got := r.entries() - empty; got != 4 {
 			t.Errorf("state has grown by %d entries, want two rows and their index", got)
 		}
-		r.finish(func() error { return r.op.(operators.Truncater).Truncate(500) })
+		r.finish(func() error { return r.op.(operator.Truncater).Truncate(500) })
 		r.send(0, 0, []rigRow{{v: 19, at: 501}})
 		r.advance(600, 600)
 		r.commit()
@@ -49,7 +50,7 @@ func TestJoinIndexFollowsSnapshots(t *testing.T) {
 	for reading := int64(1); reading <= 3; reading++ {
 		r.send(1, reading, []rigRow{{id: reading, v: 5}, {id: reading + 1, v: 5}})
 		r.commit()
-		r.must(r.op.(operators.Completer).Complete(reading))
+		r.must(r.op.(operator.Completer).Complete(reading))
 		r.send(0, 0, []rigRow{{id: reading, v: 5}})
 		r.commit()
 		want[rigRowText(0, reading, 5, 0, reading)], want[rigRowText(0, reading, 5, 0, reading+1)] = 1, 1

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -95,7 +96,7 @@ func TestJoinSearchesRangesOfAChangingTable(t *testing.T) {
 				switch event := rng.IntN(12); {
 				case event == 0 && lookup:
 					r.send(1, at, randomRanges(rng, 150, at))
-					r.must(r.op.(operators.Completer).Complete(at))
+					r.must(r.op.(operator.Completer).Complete(at))
 				case event == 1:
 					r.send(1, 0, []rigRow{{id: 1000 + at, v: at, at: at}})
 					r.send(1, 0, []rigRow{{id: 1000 + at, omitsV: true, at: at + 1}})

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -28,7 +29,7 @@ func (m measured) FlushEpoch(operators.Output) error {
 }
 
 func (m measured) TableWatermark(t int64, _ operators.Output) error {
-	if w, ok := m.Operator.(operators.TableWatcher); ok {
+	if w, ok := m.Operator.(operator.TableWatcher); ok {
 		return w.TableWatermark(t, m.sizes)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,8 +25,8 @@ func clicksAndUsers(t *testing.T) operatortest.Case {
 func TestJoinWithTable(t *testing.T) {
 	c := clicksAndUsers(t)
 	c.Rows = []operatortest.Row{
-		{Values: []any{"Ann", "a", "Rome"}, At: 10 - operators.Ever, Input: 1},
-		{Values: []any{"Bob", "b", nil}, At: 500 - operators.Ever, Input: 1},
+		{Values: []any{"Ann", "a", "Rome"}, At: 10 - operator.Ever, Input: 1},
+		{Values: []any{"Bob", "b", nil}, At: 500 - operator.Ever, Input: 1},
 		{Values: []any{"Anna", "a", "Rome"}, At: 20, Input: 1},
 		{Values: []any{"Anne", "a", "Oslo"}, At: 15, Input: 1}, // takes effect at 20
 		{Values: []any{"", "b", nil}, At: 30, Input: 1, Back: true},
@@ -103,7 +104,7 @@ func TestJoinWithTableAgainstNaiveModel(t *testing.T) {
 			if row.Values = []any{key, n}; split[0] == 1 {
 				row.Values, row.Back = []any{fmt.Sprint("n", n), key, nil}, rng.IntN(5) == 0
 				if now[split] < 2_000_000 {
-					row.At -= operators.Ever
+					row.At -= operator.Ever
 				}
 			}
 			c.Rows = append(c.Rows, row)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -83,7 +84,7 @@ func (r *tableRig) open() {
 	r.op, err = r.plan.New()
 	r.must(err)
 	r.must(r.op.Open(&operators.Context{State: r.task.View("op")}))
-	if l, ok := r.op.(operators.TableLoader); ok {
+	if l, ok := r.op.(operator.TableLoader); ok {
 		r.must(l.TableLoaded(r.out))
 	}
 }
@@ -121,7 +122,7 @@ func (r *tableRig) trySend(input int, reading int64, rows []rigRow) error {
 
 // advance passes on the watermarks of the table and of all inputs, in as many epochs as that takes.
 func (r *tableRig) advance(table, all int64) {
-	if w, ok := r.op.(operators.TableWatcher); ok {
+	if w, ok := r.op.(operator.TableWatcher); ok {
 		r.finish(func() error { return w.TableWatermark(table, r.out) })
 	}
 	r.finish(func() error { return r.op.Watermark(all, r.out) })

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -195,7 +196,7 @@ func TestSnapshotsOfASpilledTable(t *testing.T) {
 			p.epoch(rng, func(r *tableRig) { r.send(0, reading+1, rows) })
 		}
 		if rng.IntN(4) > 0 { // otherwise it is abandoned
-			p.epoch(rng, func(r *tableRig) { r.must(r.op.(operators.Completer).Complete(reading + 1)) })
+			p.epoch(rng, func(r *tableRig) { r.must(r.op.(operator.Completer).Complete(reading + 1)) })
 			clear(want)
 			for row := range maps.Values(file) {
 				if !row.back {

@@ -75,7 +75,7 @@ type Positions struct {
 	Partition int32   // the split's index, for tie breaks
 	Offset    []int64 // Rows long: log offset, byte offset or row number in the split
 	// Reading numbers, from 1, the snapshots of a table source that is always read in full,
-	// such as a reference file. See operators.Completer.
+	// such as a reference file. See operator.Completer.
 	Reading int64
 	// From is set downstream of a keyed operator, where a batch mixes splits. It is Rows long
 	// and replaces Source, Split and Partition. Origins reads either form.

@@ -1,7 +1,7 @@
 package operatortest
 
 import (
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -59,7 +59,7 @@ func (tr *trial) processPartials(emitted *columnar.Batch) error {
 		key[i] = i
 	}
 	for _, inst := range tr.instances {
-		op, ok := inst.op.(operators.PartialProcessor)
+		op, ok := inst.op.(operator.PartialProcessor)
 		if !ok {
 			tr.t.Fatalf("the plan has Combine, but the operator is no PartialProcessor")
 		}

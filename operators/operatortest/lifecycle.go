@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
@@ -65,8 +66,8 @@ func (tr *trial) start(inst *instance) {
 		tr.t.Fatalf("New: %v", err)
 	}
 	inst.op = op
-	if _, ok := op.(operators.TableLoader); tr.plan.Lookup && !ok {
-		tr.t.Fatalf("the plan sets Lookup, but the operator does not implement operators.TableLoader")
+	if _, ok := op.(operator.TableLoader); tr.plan.Lookup && !ok {
+		tr.t.Fatalf("the plan sets Lookup, but the operator does not implement operator.TableLoader")
 	}
 	ctx := &operators.Context{Name: "under_test"}
 	if inst.task != nil {
@@ -77,7 +78,7 @@ func (tr *trial) start(inst *instance) {
 		tr.t.Fatalf("Open: %v", err)
 	}
 	if tr.plan.ReadsClock { // it stands at 1970
-		tr.must(op.(operators.ClockReader).SetClock(0))
+		tr.must(op.(operator.ClockReader).SetClock(0))
 	}
 	inst.awaiting = tr.plan.Lookup
 	tr.loaded(inst) // its sources hold nothing at the start

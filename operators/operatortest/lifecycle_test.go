@@ -10,7 +10,7 @@ import (
 // The author of a lookup without TableLoaded saw the suite panic.
 func TestLookupNeedsTableLoader(t *testing.T) {
 	c := badCase(t, func(p *operators.Plan) { p.Lookup = true }, func() *bad { return &bad{} })
-	if said := caught(t, c); !strings.Contains(said, "does not implement operators.TableLoader") {
+	if said := caught(t, c); !strings.Contains(said, "does not implement operator.TableLoader") {
 		t.Errorf("the suite reports %q", said)
 	}
 }

@@ -129,7 +129,7 @@ func (tr *trial) finishes(inst *instance, t int64) bool {
 	if tr.c.NoEventTime && t != columnar.MaxTime {
 		return true
 	}
-	if w, ok := inst.op.(operators.TableWatcher); ok && !tr.finished("TableWatermark", w.TableWatermark(max(t, tr.tableWatermark()), tr.out)) {
+	if w, ok := inst.op.(operator.TableWatcher); ok && !tr.finished("TableWatermark", w.TableWatermark(max(t, tr.tableWatermark()), tr.out)) {
 		return false
 	}
 	tr.fire(inst, t)
@@ -139,7 +139,7 @@ func (tr *trial) finishes(inst *instance, t int64) bool {
 // loaded tells a lookup that its table is loaded, until it has finished with that.
 func (tr *trial) loaded(inst *instance) bool {
 	if inst.awaiting {
-		inst.awaiting = !tr.finished("TableLoaded", inst.op.(operators.TableLoader).TableLoaded(tr.out))
+		inst.awaiting = !tr.finished("TableLoaded", inst.op.(operator.TableLoader).TableLoaded(tr.out))
 	}
 	return !inst.awaiting
 }

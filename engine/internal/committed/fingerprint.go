@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
@@ -186,8 +187,8 @@ func MayShareRows(a, b string) bool {
 	return a == b || verb == otherVerb && topicname.Selection(topics).Overlaps(topicname.Selection(others))
 }
 
-// HeldRows returns a new operators.HeldRows of an operator that buffers rows.
-func HeldRows(n *dsl.Node) operators.HeldRows {
+// HeldRows returns a new traits.HeldRows of an operator that buffers rows.
+func HeldRows(n *dsl.Node) traits.HeldRows {
 	wanted := make([][]string, len(n.Inputs)) // all columns, in a graph that was not pruned
 	copy(wanted, n.Needs)
 	return n.Op.Holds(wanted)

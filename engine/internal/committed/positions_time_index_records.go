@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/kafka/client"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -123,8 +123,8 @@ func (ps *Positions) impliedByWatermark(source *dsl.Node, watermark int64) int64
 		return unknownTime
 	case !ps.plan.Tables[source]:
 		return eventtime.Add(watermark, source.EventTime.OutOfOrder.Microseconds())
-	case watermark < operators.SinceEver: // the table is still reading its snapshot
-		return watermark + operators.Ever
+	case watermark < operator.SinceEver: // the table is still reading its snapshot
+		return watermark + operator.Ever
 	}
 	return watermark
 }

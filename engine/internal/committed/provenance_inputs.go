@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/offsetmeta"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -379,7 +379,7 @@ func (l *Recorded) highestOf(in Input) (end int64, read bool) {
 
 // HighestAt returns the highest event time in the rows of a split that has a watermark, or MaxTime if that is unknown.
 func HighestAt(watermark int64, outOfOrder *int64) int64 {
-	if outOfOrder == nil || watermark < operators.SinceEver {
+	if outOfOrder == nil || watermark < operator.SinceEver {
 		return columnar.MaxTime
 	}
 	return eventtime.Add(watermark, *outOfOrder)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -25,7 +25,7 @@ func (b *Builder) combine(s *exchange.Sender, hop plan.Hop, g *gate) {
 // processPartials gives the operator a batch of partial results from a combiner.
 func (t *task) processPartials(b *columnar.Batch) error {
 	return t.call(func() error {
-		op, ok := t.op.(operators.PartialProcessor)
+		op, ok := t.op.(operator.PartialProcessor)
 		if !ok {
 			return errors.New("its plan has Combine, but it has no method ProcessPartials")
 		}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -31,7 +31,7 @@ type commitClock struct {
 // addCommitJoin makes a chain stamp the rows of a sender.
 func (c *chain) addCommitJoin(source *dsl.Node, s *exchange.Sender) {
 	if c.commits == nil {
-		c.commits = &commitClock{stamps: exchange.Stamps{All: operators.SinceEver}, now: columnar.MinTime, newest: columnar.MaxTime, watermark: columnar.MinTime}
+		c.commits = &commitClock{stamps: exchange.Stamps{All: operator.SinceEver}, now: columnar.MinTime, newest: columnar.MaxTime, watermark: columnar.MinTime}
 	}
 	k := c.commits
 	k.senders = append(k.senders, s)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 )
 
@@ -37,7 +38,7 @@ func callFailure(n *dsl.Node, err error) error {
 // connect gives an operator that calls a service the context for its calls. That context ends with Builder.Close, or when a run
 // that was asked to stop has waited long enough.
 func (b *Builder) connect(n *dsl.Node, op operators.Operator) {
-	caller, ok := op.(operators.Caller)
+	caller, ok := op.(operator.Caller)
 	if !ok {
 		return
 	}
@@ -54,7 +55,7 @@ func (b *Builder) connect(n *dsl.Node, op operators.Operator) {
 			return nil
 		})
 	}
-	caller.Connect(b.calls, operators.CallEnv{Dir: b.env.Connector(n).Dir, EpochBegan: b.env.EpochBegan})
+	caller.Connect(b.calls, operator.CallEnv{Dir: b.env.Connector(n).Dir, EpochBegan: b.env.EpochBegan})
 }
 
 // queuedRowBytes is the size assumed for a small row in an inbox.

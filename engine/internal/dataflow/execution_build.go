@@ -332,8 +332,8 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	if t.op, err = t.node.Op.New(); err != nil {
 		return fmt.Errorf("create operator %s: %w", t.node.Name, err)
 	}
-	if t.load.loader, _ = t.op.(operators.TableLoader); t.node.Op.Lookup && t.load.loader == nil {
-		return fmt.Errorf("operator %s: its plan sets Lookup, but the operator type %s does not implement operators.TableLoader", t.node.Name, t.node.Verb)
+	if t.load.loader, _ = t.op.(operator.TableLoader); t.node.Op.Lookup && t.load.loader == nil {
+		return fmt.Errorf("operator %s: its plan sets Lookup, but the operator type %s does not implement operator.TableLoader", t.node.Name, t.node.Verb)
 	}
 	if err := checkLayout(t.node, t.view); err != nil {
 		return err

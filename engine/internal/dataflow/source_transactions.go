@@ -12,7 +12,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/operators"
 )
 
 // This file handles what the changes of a database need: whole transactions, TRUNCATE, and tables that are read again.
@@ -85,7 +84,7 @@ func (t *task) truncate() error {
 	s := &t.steps
 	at, step := s.truncation.TimeFor(t.node), s.truncation.Step
 	var call func() error
-	truncater, truncates := t.op.(operators.Truncater)
+	truncater, truncates := t.op.(operator.Truncater)
 	holder, rereads := t.op.(operator.Rereader)
 	switch {
 	case step == nil && truncates:
@@ -95,7 +94,7 @@ func (t *task) truncate() error {
 	case step != nil:
 		return fmt.Errorf("operator %s: its table is read again after a migration, which the operator type %s cannot follow; run with --rebuild-state and the name of the table's source", t.node.Name, t.node.Verb)
 	default:
-		return fmt.Errorf("operator %s: its table was truncated, but the operator type %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
+		return fmt.Errorf("operator %s: its table was truncated, but the operator type %s does not implement operator.Truncater", t.node.Name, t.node.Verb)
 	}
 	if !s.emptied || !reflect.DeepEqual(step, s.lastStep) { // shards ask until all have finished, so starting over would never end
 		if err := t.try(timeCall{kind: truncateCall}, call); err != nil || s.spent {

@@ -159,10 +159,10 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		t.steps.truncation = m.Truncation
 		return t.catchUp()
 	case exchange.CompleteKind:
-		if merger, ok := t.op.(operators.Merger); ok && m.KeepsMissing {
+		if merger, ok := t.op.(operator.Merger); ok && m.KeepsMissing {
 			return guard(t.node, func() error { return merger.Merge(m.Reading) })
 		}
-		if c, ok := t.op.(operators.Completer); ok {
+		if c, ok := t.op.(operator.Completer); ok {
 			return guard(t.node, func() error { return c.Complete(m.Reading) })
 		}
 	}

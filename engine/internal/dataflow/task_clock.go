@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -28,9 +27,9 @@ import (
 //  5. Unlike a table, a timer emits its results only once. So no timer fires in a backfill, whose output is discarded, nor by
 //     rule 4. Like event-time timers, all fire in the end-of-input flush.
 type taskClock struct {
-	reader operators.ClockReader // nil for any other operator
-	now    int64                 // MinTime before the first barrier, unless one was committed
-	due    atomic.Int64          // the operator's NextChange, as of the last barrier
+	reader operator.ClockReader // nil for any other operator
+	now    int64                // MinTime before the first barrier, unless one was committed
+	due    atomic.Int64         // the operator's NextChange, as of the last barrier
 
 	callbacks operator.Callbacks // nil unless the operator's rows have their time of arrival
 	arrival   func() int64       // reads the arrivalClock
@@ -68,8 +67,8 @@ func (b *Builder) openClock(t *task) error {
 	if !t.node.Op.ReadsClock {
 		return nil
 	}
-	if c.reader, _ = t.op.(operators.ClockReader); c.reader == nil {
-		return fmt.Errorf("operator %s: its plan sets ReadsClock, but the operator type %s does not implement operators.ClockReader", t.node.Name, t.node.Verb)
+	if c.reader, _ = t.op.(operator.ClockReader); c.reader == nil {
+		return fmt.Errorf("operator %s: its plan sets ReadsClock, but the operator type %s does not implement operator.ClockReader", t.node.Name, t.node.Verb)
 	}
 	c.met = b.env.Plan.HopsMeetingClockFilter(t.node)
 	c.metSources = plan.SourcesBehind(c.met)

@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -109,7 +108,7 @@ func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {
 	if j.warn == nil || n.ChangeSource(input) == nil {
 		return
 	}
-	if slices.ContainsFunc(b.EventTime, func(at int64) bool { return at >= operators.SinceEver && at < j.until }) {
+	if slices.ContainsFunc(b.EventTime, func(at int64) bool { return at >= operator.SinceEver && at < j.until }) {
 		j.warn(n.ChangeSource(input).Name, fmt.Sprintf("it has new changes from before %s, and the rows that %s has joined up to then lack them; "+
 			"append to a table before its stream, or run all input again with a new --data", eventtime.Time(j.until).Format(time.RFC3339), n.Name))
 		j.warn = nil

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // A lookup (see operators.Plan.Lookup) must not see its table before that has been computed from
@@ -25,13 +25,13 @@ import (
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {
-	unloaded      map[int]bool          // the senders that are not loaded; true if the sender feeds the table of a lookup
-	tableSenders  int                   // how many unloaded senders feed that table
-	untilEndFlush bool                  // see rule 2
-	awaiting      bool                  // the operator is a lookup, and TableLoaded was not called yet
-	ready         bool                  // the operator is a lookup whose table is loaded
-	lookup        *lookup               // nil for other operators
-	loader        operators.TableLoader // the operator of a lookup
+	unloaded      map[int]bool         // the senders that are not loaded; true if the sender feeds the table of a lookup
+	tableSenders  int                  // how many unloaded senders feed that table
+	untilEndFlush bool                 // see rule 2
+	awaiting      bool                 // the operator is a lookup, and TableLoaded was not called yet
+	ready         bool                 // the operator is a lookup whose table is loaded
+	lookup        *lookup              // nil for other operators
+	loader        operator.TableLoader // the operator of a lookup
 }
 
 // lookup is what the tasks of a lookup share with the splits that wait for it.

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -118,7 +119,7 @@ func (t *task) makeCall(c timeCall) (err error) {
 	case truncateCall:
 		err = t.truncate()
 	case tablesCall:
-		if watcher, ok := t.op.(operators.TableWatcher); ok {
+		if watcher, ok := t.op.(operator.TableWatcher); ok {
 			err = t.try(c, func() error { return watcher.TableWatermark(c.at, t.out) })
 		}
 		t.steps.tables = c.at

@@ -26,7 +26,7 @@ func Add(t, d int64) int64 {
 }
 
 // Time converts an event time. It returns zero outside the years that RFC 3339 can write,
-// where MinTime, MaxTime and operators.SinceEver are.
+// where MinTime, MaxTime and operator.SinceEver are.
 func Time(micros int64) time.Time {
 	const year1, year10000 = -62135596800e6, 253402300800e6
 	if micros < year1 || micros >= year10000 {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -419,7 +419,7 @@ func (w *world) moves() (all []string) {
 }
 
 func seconds(t int64) string {
-	if t == operators.SinceEver {
+	if t == operator.SinceEver {
 		return "since ever"
 	}
 	return strconv.FormatFloat(float64(t)/1e6, 'f', -1, 64)

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -21,7 +21,7 @@ import (
 //     be retracted.
 //  4. Unless the table has its history, no watermark is sent before the initial snapshot is read. Snapshot rows are
 //     valid from the beginning of time: their times, and the watermarks committed meanwhile, are shifted below
-//     operators.SinceEver. The join may still tell their versions apart; see operators.Plan.Dated.
+//     operator.SinceEver. The join may still tell their versions apart; see operators.Plan.Dated.
 //  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later stream rows wait for
 //     the end-of-input flush, so their results are provisional.
 type table struct {
@@ -32,7 +32,7 @@ type table struct {
 }
 
 func newTable(settings Settings, committed int64) *table {
-	t := &table{snapshot: !settings.History && committed < operators.SinceEver}
+	t := &table{snapshot: !settings.History && committed < operator.SinceEver}
 	switch {
 	case settings.Awaited:
 		t.idleAfter, t.waits = cmp.Or(settings.Idle, math.MaxInt64), settings.Waits
@@ -53,15 +53,15 @@ func (s *Split) committedWatermark() int64 {
 	if !s.InSnapshot() || s.watermark == columnar.MinTime {
 		return s.watermark
 	}
-	return s.watermark - operators.Ever
+	return s.watermark - operator.Ever
 }
 
 // fromCommitted undoes the shift of committedWatermark.
 func fromCommitted(watermark int64) int64 {
-	if watermark == columnar.MinTime || watermark >= operators.SinceEver {
+	if watermark == columnar.MinTime || watermark >= operator.SinceEver {
 		return watermark
 	}
-	return watermark + operators.Ever
+	return watermark + operator.Ever
 }
 
 // LeastOfStreams returns the watermark that a quiet table follows, given the watermarks of the joined streams' splits.
@@ -109,7 +109,7 @@ func (s *Split) isIdleTable(now time.Time) bool {
 
 func (s *Split) endSnapshot() {
 	s.table.snapshot = false
-	s.raise(Target{operators.SinceEver, TableEvent})
+	s.raise(Target{operator.SinceEver, TableEvent})
 }
 
 // Truncation is the emptying of a table, which can take several epochs.
@@ -125,7 +125,7 @@ func (s *Split) BeginTruncation(reported int64) Truncation {
 	s.Wake()
 	at := max(reported, Add(s.watermark, 1))
 	if s.InSnapshot() {
-		return Truncation{at - operators.Ever, at}
+		return Truncation{at - operator.Ever, at}
 	}
 	return Truncation{at, at}
 }

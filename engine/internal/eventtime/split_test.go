@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -30,7 +30,7 @@ func TestWatermarkIgnoresBatchBoundaries(t *testing.T) {
 
 // After a restart, all rows of a reader were late. It had committed the watermark of a join whose table was still empty.
 func TestAWatermarkBeforeAllTimesSurvivesACommit(t *testing.T) {
-	for _, ofWriter := range []int64{columnar.MinTime, operators.SinceEver - 1e6, operators.SinceEver, operators.SinceEver + 1e6} {
+	for _, ofWriter := range []int64{columnar.MinTime, operator.SinceEver - 1e6, operator.SinceEver, operator.SinceEver + 1e6} {
 		s := NewSplit(Settings{OutOfOrder: 3 * time.Second}, Start{Watermark: columnar.MinTime, FollowsUpstream: true}, time.Time{})
 		s.followUpstreamTo(ofWriter, 1_700_000_000e6)
 		if got := fromCommitted(s.Watermark()); got != columnar.MinTime {

@@ -5,8 +5,8 @@ import (
 	"sort"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -182,11 +182,11 @@ func (s *Split) observeBatch(header *sinkwatermark.Batch, rows Rows) {
 }
 
 // Shift adds a signed shift to a watermark that passes from one pipeline to the next. A join whose table has had no change has a watermark
-// near operators.SinceEver, before all real times. That counts as no watermark: such low values mark a table's snapshot
+// near operator.SinceEver, before all real times. That counts as no watermark: such low values mark a table's snapshot
 // in a commit, so after a restart fromCommitted would shift the value far ahead, and all rows would be late.
 func Shift(watermark, shift int64) int64 {
 	switch {
-	case watermark < operators.SinceEver/2:
+	case watermark < operator.SinceEver/2:
 		return columnar.MinTime
 	case shift < 0:
 		return Sub(watermark, -shift)

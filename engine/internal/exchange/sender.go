@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -263,7 +263,7 @@ func (s *Sender) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 	dated := s.Snapshot && s.Node.Op.Dated
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
-		t := max(s.TableWatermark, operators.SinceEver)
+		t := max(s.TableWatermark, operator.SinceEver)
 		if b.Before != nil {
 			t = max(b.EventTime[i], b.Before[i])
 			if dated && b.EventTime[i] != columnar.MinTime { // a delete may have no time
@@ -271,7 +271,7 @@ func (s *Sender) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 			}
 		}
 		if s.Snapshot {
-			t -= operators.Ever
+			t -= operator.Ever
 		}
 		s.times[i] = t
 	}

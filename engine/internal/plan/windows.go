@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -26,7 +27,7 @@ func TimingOf(n *dsl.Node) *operators.Timing {
 
 // WindowStart returns the start of the window that holds t, for an operator with dsl.ByWindow.
 func WindowStart(n *dsl.Node, t int64) int64 {
-	if t <= operators.SinceEver || t >= operators.Ever { // these special times lie in no calendar
+	if t <= operator.SinceEver || t >= operator.Ever { // these special times lie in no calendar
 		return t
 	}
 	start := t

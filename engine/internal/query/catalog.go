@@ -129,7 +129,7 @@ func namedEdges(n *dsl.Node) []dsl.Edge {
 func (c *catalog) addHeld(n *dsl.Node) {
 	for i, edges := range n.Inputs {
 		port := plan.PortOf(edges[0])
-		if _, known := c.held[port]; !known && n.ChangeSource(i) != nil && plan.Implements[operators.TableHolder](n) {
+		if _, known := c.held[port]; !known && n.ChangeSource(i) != nil && plan.Implements[operator.TableHolder](n) {
 			c.held[port] = newRoute(n, i, edges[0].Schema(), n.Op.Key[i])
 		}
 	}

@@ -68,7 +68,7 @@ func (r *taskRead) open(op operators.Operator) error {
 	case shownState, storedState:
 		r.reader = op.(operator.StateHolder).StateReader(t.input == storedState)
 	default:
-		r.reader = op.(operators.TableHolder).HeldTable(t.input)
+		r.reader = op.(operator.TableHolder).HeldTable(t.input)
 	}
 	r.out = output{push: r.add}
 	for i := len(t.steps) - 1; i >= 0; i-- {

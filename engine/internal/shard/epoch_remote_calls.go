@@ -12,7 +12,7 @@ import (
 // first began.
 
 // firstAttempt holds the time at which the first attempt at the open epoch began. An abort does not reset it; see
-// operators.CallEnv.
+// operator.CallEnv.
 type firstAttempt struct {
 	after uint64 // the number of the last committed epoch at that time
 	began atomic.Pointer[time.Time]

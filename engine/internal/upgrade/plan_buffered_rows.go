@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -19,7 +19,7 @@ import (
 type heldAudits map[string]*heldAudit
 
 type heldAudit struct {
-	operators.HeldRows
+	traits.HeldRows
 	node    *dsl.Node
 	entries statestore.EntryReader
 	// err ends the audit, and is not reported. State of another layout or version need not be readable, and
@@ -29,7 +29,7 @@ type heldAudit struct {
 
 // heldLack describes the columns that an audit has found missing from an operator's buffered rows.
 type heldLack struct {
-	*operators.Lack
+	*traits.Lack
 	nullsFit      bool // the operator can run on those rows, which is better than losing them
 	nullsWouldFit bool // the operator could run on those rows if the columns allowed null
 }

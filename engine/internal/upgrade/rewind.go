@@ -13,8 +13,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/text/shell"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -272,14 +272,14 @@ func (r *rewind) tablesLimit(n *dsl.Node) int64 {
 // report returns where a split continues after the backfill.
 func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.SplitReport {
 	report := dataflow.SplitReport{Node: c.source, Split: c.split, Position: c.to.Position, Watermark: c.to.Watermark}
-	if r.atPoint() && (c.snapshot == nil || c.to.Watermark > operators.SinceEver) {
+	if r.atPoint() && (c.snapshot == nil || c.to.Watermark > operator.SinceEver) {
 		report.Hold = c.to.Hold
 		return report
 	}
 	if !c.moves() && r.chain == nil {
 		report.Hold = c.was.Hold
 	}
-	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
+	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operator.SinceEver
 	followedClock := c.arrivals != nil && !r.replays.known[c.source].repeatsArrivals // the backfill's watermark is then past the recorded times
 	if c.to.Position != nil && !inSnapshot && !followedClock {
 		report.Watermark = max(report.Watermark, backfill.Positions.At(c.source, c.split.ID).WatermarkOrMin())

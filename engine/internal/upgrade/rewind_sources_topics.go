@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/kafka/client"
-	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -103,7 +103,7 @@ func (r *rewind) positionPartition(ctx context.Context, n *dsl.Node, p partition
 		point := r.positionAtPoint(p.tp)
 		c.to.Watermark, c.to.Hold = point.Watermark, point.Hold
 		if c.snapshot != nil {
-			c.to.Watermark = max(c.to.Watermark, min(c.was.Watermark, operators.SinceEver))
+			c.to.Watermark = max(c.to.Watermark, min(c.was.Watermark, operator.SinceEver))
 		}
 	case r.chain != nil && c.snapshot == nil: // even a partition without records may have followed the upstream pipeline's watermark
 		c.to.Watermark = columnar.MinTime
@@ -143,7 +143,7 @@ func (r *rewind) leastWatermark(ctx context.Context, p *targetPosition) (int64, 
 		return reached, nil
 	case n.EventTime == nil && !n.RecordTimes || r.to == columnar.MinTime:
 		if p.snapshot != nil {
-			return min(reached, operators.SinceEver), nil
+			return min(reached, operator.SinceEver), nil
 		}
 		return columnar.MinTime, nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -43,7 +43,7 @@ func (r *rewind) followedLimit(n *dsl.Node) int64 {
 	case !found:
 		return columnar.MaxTime
 	case r.plan.HasSnapshot(n):
-		return max(limit, operators.SinceEver)
+		return max(limit, operator.SinceEver)
 	}
 	return limit
 }

@@ -23,12 +23,14 @@
 //
 // While the pipeline runs:
 //
-//   - Before Open: [Silencer], [Repeater], [VersionEmitter] and [RowHolder.HoldRows].
-//   - With the input: [Callbacks.SetArrival], [TombstoneSelector], [Rereader] and the rest of [RowHolder].
+//   - Before Open: [Caller], [Silencer], [Repeater], [VersionEmitter] and [RowHolder.HoldRows].
+//   - With the input: [Callbacks.SetArrival], [PartialProcessor], [TombstoneSelector] and the rest of [RowHolder].
+//   - With the changes of a source's table: [Completer], [Merger], [Truncater], [Rereader], [TableWatcher] and [TableLoader].
 //   - Before it passes on a watermark: [WatermarkExpecter].
 //   - To decide when an epoch should end, or how far a silent source's clock may go: [BarrierEmitter] and [DueSearcher].
-//   - Before FlushEpoch: [ChangeHolder].
+//   - Before FlushEpoch: [ClockReader] and [ChangeHolder].
 //   - After FlushEpoch: [Retractor], [Forgetter] and [Migrator].
+//   - To answer a query by key: [TableHolder].
 //
 // # Texts that are stored formats
 //

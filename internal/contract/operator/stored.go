@@ -45,7 +45,7 @@ type Joiner interface {
 	TableKey(input int) []string
 }
 
-// NullFiller is an operators.HeldRows whose operator reads null where a buffered row lacks a column.
+// NullFiller is an traits.HeldRows whose operator reads null where a buffered row lacks a column.
 type NullFiller interface {
 	// NullsFit reports whether all that the rows lack is columns of the input whose types allow null.
 	NullsFit() bool
@@ -53,7 +53,7 @@ type NullFiller interface {
 	NullsWouldFit() bool
 }
 
-// ValueAudit is an operators.HeldRows that also takes the writes of statestore.View.Put.
+// ValueAudit is an traits.HeldRows that also takes the writes of statestore.View.Put.
 type ValueAudit interface {
 	ReadValue(e statestore.Entry) error
 }

@@ -22,7 +22,7 @@ type RowHolder interface {
 	JoinHeld(end int64, out operators.Output) error
 }
 
-// Rereader is an operators.Truncater that can also take a reread.Step. It is called in the same way.
+// Rereader is an Truncater that can also take a reread.Step. It is called in the same way.
 type Rereader interface {
 	// Reread deletes the old rows, if this is its point for that. inSource names a column of its table as the Span does.
 	Reread(at int64, step *reread.Step, inSource func(column string) string) error

@@ -1,6 +1,9 @@
 package operator
 
-import "github.com/millrace/millrace/internal/contract/forecast"
+import (
+	"github.com/millrace/millrace/internal/contract/forecast"
+	"github.com/millrace/millrace/operators"
+)
 
 // BarrierEmitter is an operators.EpochFlusher that can tell whether FlushEpoch may emit rows if it is called now.
 // Any other is assumed to.
@@ -8,7 +11,7 @@ type BarrierEmitter interface {
 	EmitsAtBarrier() bool
 }
 
-// ChangeHolder is an operators.ClockReader whose time can be ahead of its input.
+// ChangeHolder is an ClockReader whose time can be ahead of its input.
 type ChangeHolder interface {
 	// HoldTable says whether FlushEpoch must put off the changes that unread input could prove wrong.
 	HoldTable(bool)
@@ -24,4 +27,15 @@ type DueSearcher interface {
 type WatermarkExpecter interface {
 	// ExpectWatermark gives the watermark that the inputs have reached, before Watermark can be called with it.
 	ExpectWatermark(t int64)
+}
+
+// ClockReader is an operator with Plan.ReadsClock. Its times are those of the pipeline's clock, in microseconds.
+type ClockReader interface {
+	operators.EpochFlusher
+	// SetClock sets the time as of which FlushEpoch emits the table. It precedes the first FlushEpoch, but can
+	// follow rows. The time rises with each call, and is committed with the state. For a stream it stands
+	// still in a rebuild, and is columnar.MaxTime at the end of bounded input.
+	SetClock(now int64) error
+	// NextChange returns a time before which the table stays as it is unless it gets a row. It follows FlushEpoch.
+	NextChange() int64
 }

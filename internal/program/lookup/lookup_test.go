@@ -18,6 +18,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors"
+	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/permanent"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/wait"
@@ -85,7 +86,7 @@ func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 
 func (r *rig) open() operators.Operator {
 	op, _ := r.plan.New()
-	op.(operators.Caller).Connect(r.ctx, operators.CallEnv{EpochBegan: func() time.Time { return r.epoch }})
+	op.(contract.Caller).Connect(r.ctx, contract.CallEnv{EpochBegan: func() time.Time { return r.epoch }})
 	if err := op.Open(&operators.Context{}); err != nil {
 		r.Error(err)
 	}

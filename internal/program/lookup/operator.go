@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
+	contract "github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/program/gocall"
 	"github.com/millrace/millrace/operators"
@@ -38,7 +39,7 @@ type operator struct {
 	output  *columnar.Schema
 
 	ctx          context.Context
-	env          operators.CallEnv
+	env          contract.CallEnv
 	logger       *slog.Logger
 	hits, misses *operators.Counter
 	calls        gocall.Counter
@@ -66,7 +67,7 @@ type asked struct {
 }
 
 func newOperator(n *node, output *columnar.Schema) *operator {
-	o := &operator{node: n, output: output, ctx: context.Background(), env: operators.CallEnv{EpochBegan: time.Now}, awaited: map[*call]struct{}{}}
+	o := &operator{node: n, output: output, ctx: context.Background(), env: contract.CallEnv{EpochBegan: time.Now}, awaited: map[*call]struct{}{}}
 	o.args.Schema = &columnar.Schema{}
 	for i, a := range n.Args {
 		o.evals, o.all = append(o.evals, a.New()), append(o.all, i)
@@ -78,8 +79,8 @@ func newOperator(n *node, output *columnar.Schema) *operator {
 	return o
 }
 
-// Connect implements operators.Caller.
-func (o *operator) Connect(ctx context.Context, env operators.CallEnv) { o.ctx, o.env = ctx, env }
+// Connect implements contract.Caller.
+func (o *operator) Connect(ctx context.Context, env contract.CallEnv) { o.ctx, o.env = ctx, env }
 
 func (o *operator) Open(ctx *operators.Context) (err error) {
 	o.logger = ctx.Log()
@@ -287,4 +288,4 @@ func (outageError) Outage() {}
 
 func (e outageError) Unwrap() error { return e.error }
 
-var _ operators.Caller = (*operator)(nil)
+var _ contract.Caller = (*operator)(nil)

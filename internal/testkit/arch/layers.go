@@ -163,6 +163,7 @@ var Layers = []Placement{
 	{"operators/internal/statekey", 25},
 	{"internal/kafka/newtopic", 25},
 	{"internal/reread", 25},
+	{"internal/contract/traits", 25},
 	{"operators/internal/unpack", 20},
 	{"internal/contract/funcnames", 20},
 	{"operators/internal/spelling", 20},

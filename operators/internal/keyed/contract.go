@@ -10,7 +10,7 @@ var (
 	_ contract.NullFiller = (*formatAudit)(nil)
 	_ contract.ValueAudit = (*formatAudit)(nil)
 
-	_ operators.ClockReader   = (*operator)(nil)
+	_ contract.ClockReader    = (*operator)(nil)
 	_ operators.EpochFlusher  = (*operator)(nil)
 	_ operators.Forecaster    = (*operator)(nil)
 	_ contract.BarrierEmitter = (*operator)(nil)

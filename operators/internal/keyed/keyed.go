@@ -28,6 +28,7 @@ import (
 	"time"
 
 	contract "github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -160,7 +161,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 	warned := new(atomic.Bool)
 	p := &operators.Plan{
 		Output: output, StateVersion: 1, StateLayout: c.Verb, MayFail: true, Positions: true, KeepsTraces: true,
-		Holds: func(wanted [][]string) operators.HeldRows { return rowbuffer.Audit(c.newRowLayout(wanted[0]).buffer) },
+		Holds: func(wanted [][]string) traits.HeldRows { return rowbuffer.Audit(c.newRowLayout(wanted[0]).buffer) },
 		New: func() (operators.Operator, error) {
 			return &operator{config: c, warnedOfCopies: warned, results: results{schema: output, keys: verb.NewBuffers(c.keyColumns())}}, nil
 		},

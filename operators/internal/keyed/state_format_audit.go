@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	contract "github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -16,14 +17,14 @@ import (
 // changes when a migration begins and not when it ends.
 func AuditFormats(p *operators.Plan, m Migrator) {
 	holds := p.Holds
-	p.Holds = func(wanted [][]string) operators.HeldRows {
+	p.Holds = func(wanted [][]string) traits.HeldRows {
 		rows := holds(wanted)
 		return &formatAudit{rows, rows.(contract.NullFiller), m, map[int32]string{}}
 	}
 }
 
 type formatAudit struct {
-	operators.HeldRows
+	traits.HeldRows
 	filler     contract.NullFiller
 	migrator   Migrator
 	unreadable map[int32]string // by state partition: a stored format that the program cannot read
@@ -53,12 +54,12 @@ func (a *formatAudit) ReadValue(e statestore.Entry) error {
 	return err
 }
 
-func (a *formatAudit) Lack() *operators.Lack {
+func (a *formatAudit) Lack() *traits.Lack {
 	if len(a.unreadable) == 0 {
 		return a.HeldRows.Lack()
 	}
 	format := slices.Min(slices.Collect(maps.Values(a.unreadable)))
-	return &operators.Lack{Text: fmt.Sprintf("some keys may still have the state {%s}, for which it has no Migrate (%s)", format, finishMigration)}
+	return &traits.Lack{Text: fmt.Sprintf("some keys may still have the state {%s}, for which it has no Migrate (%s)", format, finishMigration)}
 }
 
 func (a *formatAudit) NullsFit() bool      { return len(a.unreadable) == 0 && a.filler.NullsFit() }

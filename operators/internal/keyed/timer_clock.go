@@ -26,13 +26,13 @@ const timersSoon = int64(2 * time.Second / time.Microsecond)
 // SetArrival implements contract.Callbacks.
 func (o *operator) SetArrival(now int64) { o.clock.arrival = now }
 
-// SetClock implements operators.ClockReader.
+// SetClock implements operator.ClockReader.
 func (o *operator) SetClock(now int64) error {
 	o.clock.committed = now
 	return nil
 }
 
-// NextChange implements operators.ClockReader.
+// NextChange implements operator.ClockReader.
 func (o *operator) NextChange() int64 { return o.timerQueue.firstItem() }
 
 // EmitsAtBarrier tells the engine whether FlushEpoch may have results, now or soon.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/unpack"
 	"github.com/millrace/millrace/statestore"
@@ -29,15 +29,15 @@ type Buffer struct {
 	Space uint8
 	// Needs lists the columns that are read from them. Those that are not nullable must have no nulls.
 	Needs []columnar.Column
-	// Optional names those of them that may be missing; see operators.Lack.
+	// Optional names those of them that may be missing; see traits.Lack.
 	Optional []string
 }
 
-// Audit returns the operators.HeldRows of an operator's buffers.
+// Audit returns the traits.HeldRows of an operator's buffers.
 //
 // Stored rows name their columns and types. So the audit needs no record of earlier versions, and finds
 // nothing once the rows of such a version are gone.
-func Audit(buffers ...Buffer) operators.HeldRows {
+func Audit(buffers ...Buffer) traits.HeldRows {
 	a := &audit{lacking: map[uint64]lacking{}, marks: map[paneID]int64{}, origins: newOrigins()}
 	for _, b := range buffers {
 		schema, _ := columnar.NewSchema(b.Needs...) // they are a part of a schema
@@ -213,7 +213,7 @@ func (a *audit) Again() bool {
 	return again
 }
 
-func (a *audit) Lack() (worst *operators.Lack) {
+func (a *audit) Lack() (worst *traits.Lack) {
 	seen := map[finding]bool{}
 	for _, l := range a.lacking {
 		f := l.finding
@@ -222,7 +222,7 @@ func (a *audit) Lack() (worst *operators.Lack) {
 		}
 		seen[f] = true
 		// The least text wins, so that a plan and a run say the same.
-		lack := &operators.Lack{Text: l.String(), Optional: l.optional()}
+		lack := &traits.Lack{Text: l.String(), Optional: l.optional()}
 		if worst == nil || worst.Optional && !lack.Optional || worst.Optional == lack.Optional && lack.Text < worst.Text {
 			worst = lack
 		}

@@ -14,7 +14,7 @@ import (
 // nulls afterwards.
 //
 // State stores columns by name, so a new version of the pipeline can read rows buffered by
-// one that needed more. If they lack a column, the engine refuses the state; see operators.HeldRows.
+// one that needed more. If they lack a column, the engine refuses the state; see traits.HeldRows.
 // Should such a row get here all the same, the value is null, or the row goes to the error port.
 type Pruner struct {
 	Held      *columnar.Schema // the kept columns

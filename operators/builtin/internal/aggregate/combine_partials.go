@@ -157,7 +157,7 @@ func (r *partialReader) reserve(l statestore.Layout, groups int) (err error) {
 	return err
 }
 
-// ProcessPartials implements operators.PartialProcessor.
+// ProcessPartials implements operator.PartialProcessor.
 func (a *aggregate) ProcessPartials(b *columnar.Batch, out operators.Output) error {
 	return a.distribute(b, a.partials.byWindow(b), out, func(p *aggfunc.Input) error {
 		m, err := a.partials.merge(a.compute, a.accs, p)
@@ -168,7 +168,7 @@ func (a *aggregate) ProcessPartials(b *columnar.Batch, out operators.Output) err
 	})
 }
 
-// ProcessPartials implements operators.PartialProcessor. The partials of a table are net changes.
+// ProcessPartials implements operator.PartialProcessor. The partials of a table are net changes.
 func (t *totals) ProcessPartials(b *columnar.Batch, _ operators.Output) error {
 	p := &t.part
 	t.retracted = t.retracted || t.compute.multisets

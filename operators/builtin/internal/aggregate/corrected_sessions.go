@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -122,7 +123,7 @@ func (s *correctedSessions) Process(_ int, b *columnar.Batch, out operators.Outp
 	s.rows = s.rows[:0]
 	s.panes.Reset()
 	for _, row := range sel {
-		if t := b.EventTime[row]; t <= operators.SinceEver || t >= operators.Ever {
+		if t := b.EventTime[row]; t <= operator.SinceEver || t >= operator.Ever {
 			out.RowError(b, row, window.ErrTooFar)
 			continue
 		}

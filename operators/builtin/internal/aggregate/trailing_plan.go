@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -75,7 +76,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		Notes:          compute.explained,
 		Warnings:       append(compute.warnings, trailingWarnings(c, by, w, compute)...),
 		KeepsTraces:    true,
-		Holds: func(wanted [][]string) operators.HeldRows {
+		Holds: func(wanted [][]string) traits.HeldRows {
 			needs := verb.Kept(waiting.schema, wanted[0], ownColumns(waiting.schema, by.Indexes, waiting.args))
 			needs = slices.DeleteFunc(needs, func(c columnar.Column) bool { return slices.Contains(waiting.late, c.Name) })
 			return rowbuffer.Audit(rowbuffer.Buffer{Space: waitingSpace, Needs: needs}, rowbuffer.Buffer{Space: lookaheadSpace, Needs: needs})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -69,7 +70,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,
-		Holds: func(wanted [][]string) operators.HeldRows {
+		Holds: func(wanted [][]string) traits.HeldRows {
 			return rowbuffer.Audit(rowbuffer.Buffer{Needs: verb.Kept(schema, wanted[0], key.Names)})
 		},
 		New: func() (operators.Operator, error) {

@@ -18,8 +18,8 @@ var (
 	_ operator.KeyIgnorer     = (*boundedJoin)(nil)
 
 	_ operators.EpochFlusher     = (*commitJoin)(nil)
-	_ operators.TableWatcher     = (*commitJoin)(nil)
-	_ operators.Truncater        = (*commitJoin)(nil)
+	_ operator.TableWatcher      = (*commitJoin)(nil)
+	_ operator.Truncater         = (*commitJoin)(nil)
 	_ operator.BarrierEmitter    = (*commitJoin)(nil)
 	_ operator.ColumnUser        = (*commitJoin)(nil)
 	_ operator.DueSearcher       = (*commitJoin)(nil)
@@ -43,18 +43,18 @@ var (
 	_ operator.BarrierEmitter = (*intervalJoin)(nil)
 	_ operator.DueSearcher    = (*intervalJoin)(nil)
 
-	_ operators.TableHolder = keyedCommit{}
+	_ operator.TableHolder = keyedCommit{}
 
-	_ operators.TableHolder = keyedLookup{}
+	_ operator.TableHolder = keyedLookup{}
 
-	_ operators.TableHolder = keyedTemporal{}
+	_ operator.TableHolder = keyedTemporal{}
 
-	_ operators.Completer     = (*lookupJoin)(nil)
+	_ operator.Completer      = (*lookupJoin)(nil)
 	_ operators.EpochFlusher  = (*lookupJoin)(nil)
-	_ operators.Merger        = (*lookupJoin)(nil)
-	_ operators.TableLoader   = (*lookupJoin)(nil)
-	_ operators.TableWatcher  = (*lookupJoin)(nil)
-	_ operators.Truncater     = (*lookupJoin)(nil)
+	_ operator.Merger         = (*lookupJoin)(nil)
+	_ operator.TableLoader    = (*lookupJoin)(nil)
+	_ operator.TableWatcher   = (*lookupJoin)(nil)
+	_ operator.Truncater      = (*lookupJoin)(nil)
 	_ operator.BarrierEmitter = (*lookupJoin)(nil)
 	_ operator.ColumnUser     = (*lookupJoin)(nil)
 	_ operator.Joiner         = (*lookupJoin)(nil)
@@ -73,8 +73,8 @@ var (
 	_ operator.Retractor     = (*tablesJoin)(nil)
 
 	_ operators.EpochFlusher     = (*temporalJoin)(nil)
-	_ operators.TableWatcher     = (*temporalJoin)(nil)
-	_ operators.Truncater        = (*temporalJoin)(nil)
+	_ operator.TableWatcher      = (*temporalJoin)(nil)
+	_ operator.Truncater         = (*temporalJoin)(nil)
 	_ operator.BarrierEmitter    = (*temporalJoin)(nil)
 	_ operator.ColumnUser        = (*temporalJoin)(nil)
 	_ operator.DueSearcher       = (*temporalJoin)(nil)

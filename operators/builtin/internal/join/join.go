@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -117,7 +118,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
 		KeepsTraces: true,
-		Holds: func(wanted [][]string) operators.HeldRows {
+		Holds: func(wanted [][]string) traits.HeldRows {
 			var buffers []rowbuffer.Buffer
 			for i, s := range sides {
 				needs := verb.Kept(s.schema, wanted[i], s.reads)

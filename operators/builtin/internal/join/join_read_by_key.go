@@ -82,11 +82,11 @@ type (
 	keyedCommit   struct{ *commitJoin }
 )
 
-// HeldTable implements operators.TableHolder.
+// HeldTable implements operator.TableHolder.
 func (j keyedLookup) HeldTable(int) operators.KeyReader { return j.rows }
 
-// HeldTable implements operators.TableHolder.
+// HeldTable implements operator.TableHolder.
 func (j keyedTemporal) HeldTable(int) operators.KeyReader { return j.versions.Reader() }
 
-// HeldTable implements operators.TableHolder.
+// HeldTable implements operator.TableHolder.
 func (j keyedCommit) HeldTable(int) operators.KeyReader { return j.versions.Reader() }

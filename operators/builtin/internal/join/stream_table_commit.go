@@ -86,7 +86,7 @@ func ownTimes(b *columnar.Batch) (times, before []int64) {
 	return times, arrow.GetValues[int64](b.Cols[n-1].Data(), 1)
 }
 
-// Truncate implements operators.Truncater.
+// Truncate implements operator.Truncater.
 func (j *commitJoin) Truncate(at int64) error { return j.truncate(at, nil) }
 
 // Reread implements operator.Rereader.

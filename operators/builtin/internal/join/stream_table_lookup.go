@@ -61,7 +61,7 @@ func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output)
 	return j.waiting.Add(rowsFrom(b, n))
 }
 
-// TableLoaded implements operators.TableLoader.
+// TableLoaded implements operator.TableLoader.
 func (j *lookupJoin) TableLoaded(out operators.Output) error {
 	j.loaded = true
 	return j.drain(out)
@@ -93,10 +93,10 @@ func (j *lookupJoin) JoinHeld(end int64, out operators.Output) error {
 	return j.waiting.DrainBefore(end, func(b *columnar.Batch) (int, error) { return j.join(b, out) })
 }
 
-// Complete implements operators.Completer.
+// Complete implements operator.Completer.
 func (j *lookupJoin) Complete(reading int64) error { return j.afterSnapshot(j.rows.Complete(reading)) }
 
-// Merge implements operators.Merger.
+// Merge implements operator.Merger.
 func (j *lookupJoin) Merge(reading int64) error { return j.afterSnapshot(j.rows.Merge(reading)) }
 
 // afterSnapshot indexes the rows of a snapshot. err is the result of applying the snapshot, and is returned if it is
@@ -108,7 +108,7 @@ func (j *lookupJoin) afterSnapshot(err error) error {
 	return j.withIndex((*table.Index).Refresh)
 }
 
-// Truncate implements operators.Truncater.
+// Truncate implements operator.Truncater.
 func (j *lookupJoin) Truncate(at int64) error { return j.rows.Truncate(at) }
 
 // Reread implements operator.Rereader.
@@ -116,7 +116,7 @@ func (j *lookupJoin) Reread(at int64, step *reread.Step, inSource func(string) s
 	return j.rows.Reread(at, step, inSource)
 }
 
-// TableWatermark implements operators.TableWatcher.
+// TableWatermark implements operator.TableWatcher.
 func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
 	if j.computed {
 		return nil

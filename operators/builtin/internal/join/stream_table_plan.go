@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -81,7 +82,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		BeforeEach:     stages,
-		Holds: func([][]string) operators.HeldRows {
+		Holds: func([][]string) traits.HeldRows {
 			return rowbuffer.Audit(rowbuffer.Buffer{Space: waitingSpace, Needs: in.Inputs[stream].Columns})
 		},
 	}

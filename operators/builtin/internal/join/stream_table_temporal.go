@@ -122,7 +122,7 @@ func (j *temporalJoin) releasedBefore(partition int32) int64 {
 	return columnar.MinTime
 }
 
-// Truncate implements operators.Truncater.
+// Truncate implements operator.Truncater.
 func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at, nil) }
 
 // Reread implements operator.Rereader.
@@ -134,7 +134,7 @@ func (j *temporalJoin) Reread(at int64, step *reread.Step, inSource func(string)
 // engine calls it for a dated table.
 func (j *temporalJoin) ExpectWatermark(t int64) { j.expectedWatermark = t }
 
-// TableWatermark implements operators.TableWatcher.
+// TableWatermark implements operator.TableWatcher.
 func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
 	j.tableWatermark = max(j.tableWatermark, t)
 	return j.recordUnfinished(j.release(t, out))

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -65,7 +67,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 		Output: output, Through: verb.AllThrough(c.Schema), Class: operators.Arrival, Key: [][]string{table.Key}, EmitsChanges: true,
 		StateVersion: 1, StateLayout: "changes",
 		KeepsEventTime: timed, KeepsTraces: true,
-		Holds: func([][]string) operators.HeldRows { return rowbuffer.Audit(rowbuffer.Buffer{Needs: output.Columns}) },
+		Holds: func([][]string) traits.HeldRows { return rowbuffer.Audit(rowbuffer.Buffer{Needs: output.Columns}) },
 		New: func() (operators.Operator, error) {
 			return newChangeStream(c.Schema, output, oldAt, timed), nil
 		},
@@ -161,7 +163,7 @@ func (s *changeStream) Open(ctx *operators.Context) (err error) {
 
 // Watermark sets the event time of the results that follow, and emits the results that have waited for a watermark.
 func (s *changeStream) Watermark(t int64, out operators.Output) error {
-	if t <= operators.SinceEver {
+	if t <= operator.SinceEver {
 		return nil
 	}
 	if t != columnar.MaxTime {

@@ -186,7 +186,7 @@ func (f *clockFilter) withStatus(r timedRow) statusRow {
 	return statusRow{r, status}
 }
 
-// SetClock implements operators.ClockReader.
+// SetClock implements operator.ClockReader.
 func (f *clockFilter) SetClock(now int64) (err error) {
 	f.now = now
 	for _, x := range f.indexes {
@@ -213,7 +213,7 @@ func (f *clockFilter) heldBackStatus(status uint64) uint64 {
 	return status&^(shownBit|(1<<sideBits-1)) | uint64(failed)
 }
 
-// NextChange implements operators.ClockReader.
+// NextChange implements operator.ClockReader.
 func (f *clockFilter) NextChange() int64 {
 	after := func(ms int) int64 { return f.now + int64(ms)*time.Millisecond.Microseconds() }
 	return after(sort.Search(forecastMs, func(ms int) bool {

@@ -7,13 +7,13 @@ import (
 
 // The engine finds these interfaces by type assertion.
 var (
-	_ operators.Completer     = (*Latest)(nil)
+	_ operator.Completer      = (*Latest)(nil)
 	_ operators.EpochFlusher  = (*Latest)(nil)
 	_ operators.Forecaster    = (*Latest)(nil)
 	_ operators.KeyReader     = (*Latest)(nil)
-	_ operators.Merger        = (*Latest)(nil)
+	_ operator.Merger         = (*Latest)(nil)
 	_ operators.TableScanner  = (*Latest)(nil)
-	_ operators.Truncater     = (*Latest)(nil)
+	_ operator.Truncater      = (*Latest)(nil)
 	_ operator.ColumnUser     = (*Latest)(nil)
 	_ operator.DueSearcher    = (*Latest)(nil)
 	_ operator.Lister         = (*Latest)(nil)
@@ -23,7 +23,7 @@ var (
 
 	_ operators.EpochFlusher = (*changeStream)(nil)
 
-	_ operators.ClockReader  = (*clockFilter)(nil)
+	_ operator.ClockReader   = (*clockFilter)(nil)
 	_ operators.EpochFlusher = (*clockFilter)(nil)
 	_ operators.KeyReader    = (*clockFilter)(nil)
 	_ operators.TableScanner = (*clockFilter)(nil)
@@ -42,13 +42,13 @@ var (
 
 	_ operators.TableScanner = (*rowIDAssigner)(nil)
 
-	_ operators.Completer    = (*rekeyed)(nil)
+	_ operator.Completer     = (*rekeyed)(nil)
 	_ operators.EpochFlusher = (*rekeyed)(nil)
 	_ operators.Forecaster   = (*rekeyed)(nil)
 	_ operators.KeyReader    = (*rekeyed)(nil)
-	_ operators.Merger       = (*rekeyed)(nil)
+	_ operator.Merger        = (*rekeyed)(nil)
 	_ operators.TableScanner = (*rekeyed)(nil)
-	_ operators.Truncater    = (*rekeyed)(nil)
+	_ operator.Truncater     = (*rekeyed)(nil)
 	_ operator.ColumnUser    = (*rekeyed)(nil)
 	_ operator.DueSearcher   = (*rekeyed)(nil)
 	_ operator.Forgetter     = (*rekeyed)(nil)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/internal/contract/hints"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -124,7 +125,7 @@ func (p ExpiryPlan) Open(ctx *operators.Context, owner Expiring) (e *Expiry, err
 			return nil, err
 		}
 	}
-	e = &Expiry{ExpiryPlan: p, owner: owner, watermark: operators.SinceEver, horizon: columnar.MinTime, restarts: map[statestore.Slot]int32{}}
+	e = &Expiry{ExpiryPlan: p, owner: owner, watermark: operator.SinceEver, horizon: columnar.MinTime, restarts: map[statestore.Slot]int32{}}
 	if err := e.times.open(ctx.State, owner); err != nil || !p.ordered {
 		return e, err
 	}
@@ -218,7 +219,7 @@ func (e *Expiry) apply(b *columnar.Batch, rows []int32, out operators.Output) er
 // Watermark applies the rows that are no longer in doubt, and deletes the keys that have expired. MaxTime
 // deletes none, since the input may grow. It can return operators.ErrUnfinished.
 func (e *Expiry) Watermark(t int64, out operators.Output) error {
-	if e.after == 0 || t <= operators.SinceEver {
+	if e.after == 0 || t <= operator.SinceEver {
 		return nil
 	}
 	if t != columnar.MaxTime {

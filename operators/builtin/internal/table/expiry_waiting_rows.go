@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/rowbuffer"
@@ -64,7 +65,7 @@ func openWaiting(ctx *operators.Context, space uint8, p ExpiryPlan) (*waitingRow
 }
 
 // audit is the operators.Plan.Holds of an operator with an Expiry.
-func (p ExpiryPlan) audit(wanted [][]string) operators.HeldRows {
+func (p ExpiryPlan) audit(wanted [][]string) traits.HeldRows {
 	needs := slices.DeleteFunc(verb.Kept(p.schema, wanted[0], p.key.Names), func(c columnar.Column) bool { return slices.Contains(p.late, c.Name) })
 	return rowbuffer.Audit(rowbuffer.Buffer{Space: aheadSpace, Needs: needs}, rowbuffer.Buffer{Space: doubtfulSpace, Needs: needs})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// snapshot stages the rows of a source that is read in full (see operators.Completer).
+// snapshot stages the rows of a source that is read in full (see operator.Completer).
 //
 // Nothing is applied until the snapshot is complete, so neither readers nor recovery see
 // half a file. Unchanged rows are only marked, so a file with one changed row costs one
@@ -78,10 +78,10 @@ func (l *Latest) stageSnapshot(b *columnar.Batch, sel []int32) error {
 	return nil
 }
 
-// Complete implements operators.Completer: it replaces the table with the snapshot.
+// Complete implements operator.Completer: it replaces the table with the snapshot.
 func (l *Latest) Complete(number int64) error { return l.applySnapshot(number, true) }
 
-// Merge implements operators.Merger.
+// Merge implements operator.Merger.
 func (l *Latest) Merge(number int64) error { return l.applySnapshot(number, false) }
 
 // applySnapshot stores the staged rows. If whole is set, it also removes the rows that the snapshot lacks.

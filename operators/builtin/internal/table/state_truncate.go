@@ -39,7 +39,7 @@ func (w *keyWalk) step(v *statestore.View, t *statestore.Table, to []byte, fn fu
 	return c.Err()
 }
 
-// Truncate implements operators.Truncater.
+// Truncate implements operator.Truncater.
 func (l *Latest) Truncate(int64) error {
 	if l.rows = l.state.At(0); !l.rows.Partial() && l.rows.Len() <= truncationStep {
 		l.truncating.from = nil

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -98,7 +99,7 @@ func (p *Versioned) Open(v *statestore.View) (err error) {
 	if err := p.rows.OpenRows(v); err != nil {
 		return err
 	}
-	p.view, p.horizon = v, operators.SinceEver
+	p.view, p.horizon = v, operator.SinceEver
 	p.state, err = v.Paged(pendingSpace, pendingLayout)
 	return err
 }
@@ -158,7 +159,7 @@ func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) (err error) {
 		switch t := b.EventTime[i]; {
 		case t >= p.horizon:
 			p.ahead = append(p.ahead, i)
-		case dated && t < operators.SinceEver:
+		case dated && t < operator.SinceEver:
 			p.backlog.rows = append(p.backlog.rows, i)
 		default:
 			p.now = append(p.now, i)

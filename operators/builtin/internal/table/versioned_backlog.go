@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
@@ -16,7 +16,7 @@ const lastTimesNamespace = 1
 
 // backlog is the part of a Versioned that handles the records which a dated source already held at the pipeline's first
 // start. A source is dated if those records count as versions with their own event times, and not as a snapshot. They
-// arrive with times below operators.SinceEver, as a snapshot's rows do; see operators.Plan.Dated.
+// arrive with times below operator.SinceEver, as a snapshot's rows do; see operators.Plan.Dated.
 //
 //  1. A key's earliest version is valid since ever, because compaction or retention may have removed versions
 //     before it. It is stored like a snapshot's row, so a table with one version of each key costs no more.
@@ -36,7 +36,7 @@ type backlog struct {
 // DatedOnDisk reports whether the table is dated, and its pending changes are not all in memory.
 func (p *Versioned) DatedOnDisk() bool { return p.Dated && p.state.At(0).Partial() }
 
-// keepsBacklog reports whether changes below operators.SinceEver count as versions. Once a backlog has begun, that
+// keepsBacklog reports whether changes below operator.SinceEver count as versions. Once a backlog has begun, that
 // stays true even if an edit makes the source undated. Otherwise the pending versions would replace the rest of the
 // snapshot.
 func (p *Versioned) keepsBacklog() bool {
@@ -71,14 +71,14 @@ func (p *Versioned) placeBacklog(b *columnar.Batch) (*columnar.Batch, error) {
 // p.ahead. s is the key's slot in p.rows.
 func (p *Versioned) placeVersion(b *columnar.Batch, i int32, s statestore.Slot) (err error) {
 	k, words := &p.backlog, p.rows.rows.Words()[s:]
-	next := change{time: b.EventTime[i] + operators.Ever, origin: k.origin, offset: uint64(b.Pos.Offset[i])}
+	next := change{time: b.EventTime[i] + operator.Ever, origin: k.origin, offset: uint64(b.Pos.Offset[i])}
 	if words[latestKind] == 0 {
 		return p.reserveEarliest(i, s, next)
 	}
 	held := change{time: columnar.FromOrderedInt64(words[latestTime]), origin: words[latestOrigin], offset: words[latestOffset], slot: s}
-	sinceEver := held.time < operators.SinceEver // if false, the split is new, and the horizon has passed the stored row
+	sinceEver := held.time < operator.SinceEver // if false, the split is new, and the horizon has passed the stored row
 	if sinceEver {
-		held.time += operators.Ever
+		held.time += operator.Ever
 	}
 	if held.origin == next.origin {
 		next.time = max(next.time, held.time)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/forecast"
+	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
@@ -99,7 +100,7 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 		Keeps:          kept + " until their window is final",
 		Notes:          order.Notes,
 		KeepsTraces:    true,
-		Holds: func(wanted [][]string) operators.HeldRows {
+		Holds: func(wanted [][]string) traits.HeldRows {
 			return rowbuffer.Audit(rowbuffer.Buffer{Kind: rowbuffer.OfRanked, Needs: verb.Kept(schema, wanted[0], reads)})
 		},
 		New: func() (operators.Operator, error) {

@@ -1,11 +1,11 @@
-package operators
+package operator
 
 import (
 	"context"
 	"time"
 )
 
-// Caller is a stateless Operator with Plan.Calls, which waits for a remote service in Process.
+// Caller is a stateless operator with Plan.Calls, which waits for a remote service in Process.
 //
 // Two kinds of its errors blame no row. After connectors.ErrTransient the engine aborts the epoch, waits and
 // repeats it. A *connectors.SetupError ends the run.

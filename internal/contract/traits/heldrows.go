@@ -1,4 +1,4 @@
-package operators
+package traits
 
 import "github.com/millrace/millrace/statestore"
 

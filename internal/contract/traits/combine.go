@@ -1,4 +1,4 @@
-package operators
+package traits
 
 import (
 	"github.com/millrace/millrace/operators/columnar"
@@ -7,7 +7,7 @@ import (
 
 // Combining lets a keyed operator with one input reduce its rows before they travel to its tasks, so that
 // a hot key does not load one processor or one machine. A Combiner turns many rows of a key into a partial
-// result, and the operator, which must be a PartialProcessor, takes that in their place.
+// result, and the operator, which must be an operator.PartialProcessor, takes that in their place.
 //
 // The engine combines only while that leaves far fewer partials than rows. It may
 // combine any subset of an epoch's rows, in any number of combiners, and delivers partials and the other
@@ -51,12 +51,4 @@ type Combiner interface {
 	// Flush emits what has been absorbed since the last call, in batches of Combining.Partials without Sel,
 	// and forgets it. Besides the columns only EventTime is delivered, which the engine does not interpret.
 	Flush(emit func(*columnar.Batch) error) error
-}
-
-// PartialProcessor is an Operator with Plan.Combine.
-type PartialProcessor interface {
-	// ProcessPartials is like Process for the rows that a Combiner has absorbed: it is called in the epoch
-	// in which they would have arrived, and before any watermark that followed them. b has Keys. A partial
-	// stands for no single row, so it cannot go to the error port, and an error fails the pipeline.
-	ProcessPartials(b *columnar.Batch, out Output) error
 }
