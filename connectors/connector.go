@@ -14,7 +14,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -144,8 +143,6 @@ type SourcePlan struct {
 	// Origin optionally describes what the source reads. Its type is the connector's own;
 	// the engine looks for optional interfaces on it, such as LogOrigin.
 	Origin any
-	// Deprecated: Set Origin to a topic.Origin, and read it with LogTopic.
-	Topic string
 	// Intake is set for a source that cannot seek; New then reads its intake.
 	Intake *IntakePlan
 	// Changefeed is set for a source that is read together with others of its database.
@@ -174,8 +171,6 @@ type SourcePlan struct {
 type Env struct {
 	Pipeline string
 	Node     string
-	// Deprecated: Use topic.Cluster to get it and WithService to set it.
-	Cluster client.Cluster
 	// Dir is the base of relative paths: the command's working directory, except on a server.
 	Dir string
 	// Stdout is where the stdout sink prints; never closed by a connector.
@@ -200,17 +195,13 @@ func (e Env) Record() []string {
 // WithService returns a copy of e that offers a service, such as a client shared by the
 // whole worker, to the connectors that ask for its type.
 func (e Env) WithService(service any) Env {
-	if c, ok := service.(client.Cluster); ok {
-		e.Cluster = c // older connectors read and replace the field
-	} else {
-		e.services = new(e.prepend(service))
-	}
+	e.services = new(append([]any{service}, e.allServices()...))
 	return e
 }
 
 // Service returns the most recently added service of type T, if there is one.
 func Service[T any](e Env) (service T, ok bool) {
-	for _, s := range e.prepend(e.Cluster) {
+	for _, s := range e.allServices() {
 		if service, ok = s.(T); ok {
 			break
 		}
@@ -218,12 +209,11 @@ func Service[T any](e Env) (service T, ok bool) {
 	return service, ok
 }
 
-// prepend returns a new slice of service followed by the services of e.
-func (e Env) prepend(service any) []any {
+func (e Env) allServices() []any {
 	if e.services == nil {
-		return []any{service}
+		return nil
 	}
-	return append([]any{service}, *e.services...)
+	return *e.services
 }
 
 // Source finds splits and opens them.
@@ -291,8 +281,6 @@ type Split struct {
 	// Incarnation changes when the data is deleted and recreated under the same ID. Zero
 	// means unknown. The engine checks it only for a source with a LogOrigin.
 	Incarnation [16]byte
-	// Deprecated: Use Incarnation.
-	TopicID [16]byte
 }
 
 // Reader reads one split in order. One goroutine at a time calls it.

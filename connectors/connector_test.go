@@ -1,10 +1,6 @@
 package connectors
 
-import (
-	"testing"
-
-	"github.com/millrace/millrace/internal/kafka/client"
-)
+import "testing"
 
 func TestService(t *testing.T) {
 	first := Env{}.WithService("first").WithService(7)
@@ -13,12 +9,5 @@ func TestService(t *testing.T) {
 		if got, ok := Service[string](env); got != want || ok != (want != "") {
 			t.Errorf("Service = %q, %t; want %q", got, ok, want)
 		}
-	}
-}
-
-func TestDeprecatedClusterIsAService(t *testing.T) {
-	cluster := &struct{ client.Cluster }{}
-	if got, _ := Service[client.Cluster](Env{Cluster: cluster}); got != cluster {
-		t.Errorf("Service = %v, want the value of Env.Cluster", got)
 	}
 }

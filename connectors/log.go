@@ -1,7 +1,6 @@
 package connectors
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/millrace/millrace/internal/kafka/client"
@@ -23,14 +22,11 @@ type LogOrigin interface {
 
 // LogTopic returns the Topic of a source with a LogOrigin, and "" for any other source.
 func LogTopic(p *SourcePlan) string {
-	if o, ok := p.Origin.(LogOrigin); ok && p.Topic == "" { // an older wrapper may have changed Topic
+	if o, ok := p.Origin.(LogOrigin); ok {
 		return o.Topic()
 	}
-	return p.Topic
+	return ""
 }
-
-// LogTopicID returns the topic ID in a split of a source with a LogOrigin.
-func LogTopicID(s Split) [16]byte { return cmp.Or(s.TopicID, s.Incarnation) }
 
 // LogSink turns rows into records of the epoch's transaction.
 type LogSink interface {

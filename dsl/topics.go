@@ -90,7 +90,7 @@ func excludeIgnoredTopics(part *Graph, parseWhole func() (*Graph, error)) error 
 
 func (n *Node) selectTopics(topics topicname.Selection) {
 	//lint:ignore SA1019 Topic would override Origin.
-	n.Source.Origin, n.Source.Topic = selectedTopics(topics), ""
+	n.Source.Origin = selectedTopics(topics)
 }
 
 // selectedTopics is the connectors.LogOrigin of a selection.

@@ -84,7 +84,7 @@ func (s *source) list(topics []*client.Topic) error {
 			}
 			numbered[number], partitions = tp, append(partitions, tp)
 			//lint:ignore SA1019 Connectors that wrap this one may still read TopicID.
-			splits = append(splits, connectors.Split{ID: tp.String(), Partition: number, Incarnation: t.ID, TopicID: t.ID})
+			splits = append(splits, connectors.Split{ID: tp.String(), Partition: number, Incarnation: t.ID})
 		}
 	}
 	if len(topics) == 0 {

@@ -133,7 +133,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	}
 	bounded := in.Config.Values["end"].Text == "latest"
 	plan := &connectors.SourcePlan{
-		Schema: d.row, Bounded: bounded, Origin: Origin(topics), Topic: string(topics), RowOptions: []string{keyFormatOption},
+		Schema: d.row, Bounded: bounded, Origin: Origin(topics), RowOptions: []string{keyFormatOption},
 		Changes: d.changes || d.keys != nil || d.newTombstoneKeys != nil,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			open := func(ctx context.Context, topic string) (codec.Decoder, *keyColumns, error) {

@@ -64,7 +64,7 @@ func (ts *Topics) AddSplits(source *dsl.Node, splits []connectors.Split) error {
 		if tp.Topic == "" {
 			continue
 		}
-		if err := ts.checkID(tp.Topic, connectors.LogTopicID(s)); err != nil {
+		if err := ts.checkID(tp.Topic, s.Incarnation); err != nil {
 			return err
 		}
 		ts.splits[SplitKey{source.Name, s.ID}] = tp

@@ -233,7 +233,7 @@ func (ts *Topics) checkMatched(source *dsl.Node, splits []connectors.Split) erro
 	}
 	listed := make(map[string]string, len(splits)) // hex IDs, by name
 	for _, s := range splits {
-		id := connectors.LogTopicID(s)
+		id := s.Incarnation
 		listed[logrange.OfSplit(topics, s.ID, s.Partition).Topic] = hex.EncodeToString(id[:])
 	}
 	known := maps.Clone(ts.ids)

@@ -39,11 +39,6 @@ func ParseCodec(name string) (Codec, error) {
 // hundredfold, so a batch of 1 MiB can hold this much.
 const MaxBytes = 128 << 20
 
-// Budget returns limit.
-//
-// Deprecated: the decompression limit no longer depends on the compressed size.
-func Budget(_, limit int) int { return limit }
-
 // Compress appends the compressed src to dst. For repeated use, keep a Compressor.
 func Compress(dst []byte, codec Codec, src []byte) ([]byte, error) {
 	var c Compressor
