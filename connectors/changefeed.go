@@ -39,7 +39,7 @@ type ChangefeedReader interface {
 	Read(ctx context.Context) (*ChangefeedRead, error)
 	// Committed is like Reader.Committed, with the Next of each member in one Read.
 	Committed(ctx context.Context, positions [][]byte) error
-	// Original is like OriginalReader.Original.
+	// Original returns the undecoded record of a row in the last Read, or nil.
 	Original(member, row int) []byte
 	Close() error
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/reread"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -35,14 +36,6 @@ var (
 
 // SetupError is a fault on the other side that only a person can correct. It stops the run.
 type SetupError = codec.SetupError
-
-// PassableError is a fault, found by a source's Check, that stops only a pipeline that has not read past it,
-// such as a damaged object. `lint --connect` reports it, and a start leaves it to the reader.
-type PassableError struct{ Err error }
-
-func (e *PassableError) Error() string { return e.Err.Error() }
-
-func (e *PassableError) Unwrap() error { return e.Err }
 
 // Transient returns an error that reads like err, and is also ErrTransient.
 func Transient(err error) error { return transientError{err} }
@@ -141,7 +134,7 @@ type SourcePlan struct {
 	// Continuity, if set, notices changes of the other side, and continues after them.
 	Continuity *Continuity
 	// Origin optionally describes what the source reads. Its type is the connector's own;
-	// the engine looks for optional interfaces on it, such as LogOrigin.
+	// the engine looks for optional interfaces on it.
 	Origin any
 	// Intake is set for a source that cannot seek; New then reads its intake.
 	Intake *IntakePlan
@@ -183,12 +176,9 @@ type Env struct {
 	services *[]any // a pointer keeps Env comparable
 }
 
-// RecordParts is the service through which the engine sets Env.Record.
-type RecordParts []string
-
 // Record returns the names of the record parts that a source must supply; see Read.Record.
 func (e Env) Record() []string {
-	parts, _ := Service[RecordParts](e)
+	parts, _ := Service[connectorenv.RecordParts](e)
 	return parts
 }
 
@@ -225,20 +215,6 @@ type Source interface {
 	Close() error
 }
 
-// Resumer is a Source whose splits depend on what was already read, such as rotated files.
-type Resumer interface {
-	// Resume is called before each Splits, with the last committed position of every split
-	// that the source ever had, by the split's ID.
-	Resume(committed map[string][]byte)
-}
-
-// Marker is a Source that remembers more than fits a position, such as the objects that it has read.
-type Marker interface {
-	// ResumeMarks hands over a split's committed Read.Marks before the split is opened at its committed
-	// position, or replayed up to it. The values must not be modified.
-	ResumeMarks(split string, marks map[string][]byte)
-}
-
 // Mark is an entry that is committed with a split's position.
 type Mark struct {
 	Key   string
@@ -254,7 +230,6 @@ type LagReporter interface {
 }
 
 // Replayer is a Source that can be read again, for an operator whose state is rebuilt.
-// A Resumer is also asked for splits that it no longer lists, unless it is Whole.
 type Replayer interface {
 	// Replay returns a Reader that ends with io.EOF at the position until. If from is nil, it
 	// yields everything that a pipeline at until has read and the source still holds. Otherwise
@@ -279,7 +254,7 @@ type Split struct {
 	ID        string // unique within the source
 	Partition int32  // index for tie breaks
 	// Incarnation changes when the data is deleted and recreated under the same ID. Zero
-	// means unknown. The engine checks it only for a source with a LogOrigin.
+	// means unknown. The engine checks it only for a topic of the pipeline's log.
 	Incarnation [16]byte
 }
 
@@ -291,30 +266,6 @@ type Reader interface {
 	Read(ctx context.Context) (*Read, error)
 	// Committed confirms that all rows before pos are durable. Calls may repeat or be skipped.
 	Committed(ctx context.Context, pos []byte) error
-	Close() error
-}
-
-// OriginalReader is a Reader that can show the record behind a row that failed or was late.
-type OriginalReader interface {
-	// Original returns the undecoded record of a row of the last Read, given its index in the
-	// batch, or nil if it was not kept. The result is valid until the next Read.
-	Original(row int) []byte
-}
-
-// FindingReader is a Reader whose records can be read a second time. The engine does that to put the
-// whole record into the error row of a row that failed, so rows that succeed need not carry theirs.
-type FindingReader interface {
-	// NewFinder may be called from any goroutine, also while Read runs.
-	NewFinder() Finder
-}
-
-// Finder reads single records of one split. One goroutine at a time calls it, with offsets that
-// mostly ascend.
-type Finder interface {
-	// Find returns the record of the row at an offset of columnar.Positions. ok is false if the record
-	// is gone, or if it is not certain which one it is. recent is set if the Reader itself returned the
-	// row in this epoch; otherwise it may come from an earlier run. The result is valid until the next call.
-	Find(ctx context.Context, offset int64, recent bool) (key, value []byte, ok bool)
 	Close() error
 }
 
@@ -339,7 +290,7 @@ type Read struct {
 	Complete int64
 	// KeepsMissing, with Complete, keeps the keys that the reading lacks, since its failed rows may have them.
 	KeepsMissing bool
-	// Marks are the entries that a Marker sets or deletes along with Next.
+	// Marks are the entries that are set or deleted along with Next. Only built-in sources get them back.
 	Marks []Mark
 	// Partial is set if Next lies within a transaction of the other side. The epoch then waits for the
 	// rest, as far as its limits allow.

@@ -1,13 +1,10 @@
 package connectors
 
-// Rewrites is the service behind Env.Rewrote.
-type Rewrites interface {
-	Rewrote(bytes int64)
-}
+import "github.com/millrace/millrace/internal/contract/connectorenv"
 
 // Rewrote counts the bytes of a file that a sink has copied in order to change or merge it. Any goroutine can call it.
 func (e Env) Rewrote(bytes int64) {
-	if rewrites, ok := Service[Rewrites](e); ok {
+	if rewrites, ok := Service[connectorenv.Rewrites](e); ok {
 		rewrites.Rewrote(bytes)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 )
 
 // This file declares the services that a connector finds in its Env; see Service.
@@ -65,21 +66,14 @@ func (noHealth) Outage(error)          {}
 func (noHealth) Backlog(int64)         {}
 func (noHealth) Snapshot(int64, int64) {}
 
-// RowsInFlight is above 0 if a source's rows lead to calls of a remote service, or epoch_max is set. An epoch cannot end within a Read's
-// rows, so the source should keep the batches of all its splits together near this number; see Env.BatchRows.
-type RowsInFlight int
-
-// BatchRows returns the most rows for a Read of one of several splits: usual, unless RowsInFlight asks for fewer.
+// BatchRows returns the most rows for a Read of one of several splits: usual, unless the pipeline needs short epochs.
 func (e Env) BatchRows(usual, splits int) int {
 	const fewest = 16
-	if rows, _ := Service[RowsInFlight](e); rows > 0 {
+	if rows, _ := Service[connectorenv.RowsInFlight](e); rows > 0 {
 		return min(usual, max(int(rows)/max(splits, 1), fewest))
 	}
 	return usual
 }
-
-// OtherTargets lists the SinkPlan.Target of the pipeline's other sinks of the same verb, for a sink's Check.
-type OtherTargets []string
 
 // TemporaryLog is present if the log ends with the run. A connector should then leave nothing behind
 // on a remote system.

@@ -24,20 +24,3 @@ type StagedSink interface {
 	Recover(ctx context.Context, last []byte) error
 	Close() error
 }
-
-// ConcurrentSink is a StagedSink that accepts several writers at once. The engine gives each
-// task its own writer and does not call the sink's Write. Other sinks get one Write at a time.
-type ConcurrentSink interface {
-	StagedSink
-	// NewWriter returns a writer for one goroutine. It lives for many epochs and is closed
-	// before the next Recover.
-	NewWriter() (StagedWriter, error)
-}
-
-// StagedWriter writes concurrently with the sink's other writers, but never during Prepare,
-// Commit or Recover. The sink's Prepare covers the rows of all writers and keeps each
-// writer's rows in order.
-type StagedWriter interface {
-	Write(b *columnar.Batch, rowError func(row int32, err error)) error
-	Close() error
-}

@@ -1,6 +1,10 @@
 package connectors
 
-import "context"
+import (
+	"context"
+
+	"github.com/millrace/millrace/internal/contract/connectorenv"
+)
 
 // Verdict is what a connector finds when it compares the other side with what it has recorded of it. The zero
 // value means that all is well. The engine commits any other, so that mending the cause cannot hide the loss,
@@ -38,15 +42,10 @@ func (e Env) Broken(v Verdict) error {
 	return &BrokenError{e.Node, v}
 }
 
-// Doubts is the service behind Env.Doubt.
-type Doubts interface {
-	Doubt(reason string)
-}
-
 // Doubt reports that a running connector's node is doubtful. The verdict commits no later than any position
 // that a Read returns afterwards. Any goroutine can call it, and repeats are ignored.
 func (e Env) Doubt(reason string) {
-	if doubts, ok := Service[Doubts](e); ok {
+	if doubts, ok := Service[connectorenv.Doubts](e); ok {
 		doubts.Doubt(reason)
 	} else if e.Logger != nil {
 		e.Logger.Warn(reason)

@@ -112,7 +112,7 @@ func (r *reader) markForwarding() {
 		for n, leads := range leadingTo(sink.Node, r.drafts) {
 			if leads && n.Forwards == nil {
 				for _, source := range sourcesOf(n) {
-					n.Forwards = append(n.Forwards, connectors.LogTopic(source.Source))
+					n.Forwards = append(n.Forwards, connector.LogTopic(source.Source))
 				}
 			}
 		}

@@ -3,7 +3,7 @@ package dsl
 import (
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // Hop is a way that rows take from shard to shard if several workers share the pipeline: from the
@@ -30,7 +30,7 @@ func (g *Graph) Hops() (hops []Hop) {
 func (n *Node) InShardZero() bool {
 	switch n.Kind {
 	case Source:
-		return connectors.LogTopic(n.Source) == ""
+		return connector.LogTopic(n.Source) == ""
 	case Sink:
 		return n.Sink.Log == nil
 	}

@@ -93,8 +93,8 @@ func (n *Node) selectTopics(topics topicname.Selection) {
 	n.Source.Origin = selectedTopics(topics)
 }
 
-// selectedTopics is the connectors.LogOrigin of a selection.
+// selectedTopics is the connector.LogOrigin of a selection.
 type selectedTopics topicname.Selection
 
-// Topic implements connectors.LogOrigin.
+// Topic implements connector.LogOrigin.
 func (o selectedTopics) Topic() string { return string(o) }

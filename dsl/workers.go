@@ -3,7 +3,7 @@ package dsl
 import (
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -32,7 +32,7 @@ func (g *Graph) Unspreadable() string {
 
 // readsLog reports whether a node is a source that reads a topic, which may be its own intake.
 func readsLog(n *Node) bool {
-	return n.Kind == Source && (connectors.LogTopic(n.Source) != "" || n.Source.Intake != nil)
+	return n.Kind == Source && (connector.LogTopic(n.Source) != "" || n.Source.Intake != nil)
 }
 
 // workers warns about what keeps a pipeline from using the workers that it asks for.

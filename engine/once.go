@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -93,7 +94,7 @@ func (o *OnceOptions) checkSources() error {
 		case n.Kind != dsl.Source:
 		case n.Source.Intake != nil || n.Source.Changefeed != nil || n.Source.Cleanup != nil:
 			return fmt.Errorf("source %s (%s) can only be read by a pipeline: let one write its rows to a topic, and read that", n.Name, n.Verb)
-		case o.Cluster == nil && connectors.LogTopic(n.Source) != "":
+		case o.Cluster == nil && connector.LogTopic(n.Source) != "":
 			return fmt.Errorf("source %s reads a topic, which needs a cluster", n.Name)
 		}
 	}

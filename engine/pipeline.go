@@ -28,6 +28,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/internal/query/outputs"
@@ -241,7 +242,7 @@ func (o *Options) env(n *dsl.Node) connectors.Env {
 	g := o.Graph
 	env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: o.Logger.With("pipeline", g.Name, "node", n.Name), Endless: !g.Bounded()}
 	if n.Record != nil {
-		env = env.WithService(connectors.RecordParts(n.Record.Want))
+		env = env.WithService(connectorenv.RecordParts(n.Record.Want))
 	}
 	if n.Forwards != nil {
 		env = env.WithService(connector.ForwardedTopics{Sources: n.Forwards, Named: plan.NamedTopics(g)})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // Fault is what the check of a source or sink has found. Its message has the pipeline's secrets hidden.
@@ -22,7 +23,7 @@ type Fault struct {
 	// EarlierResults is set if a first start is refused for the rows that the sink's target has, or may have.
 	EarlierResults bool
 
-	passable bool // see connectors.PassableError
+	passable bool // see connector.PassableError
 }
 
 func (f Fault) Error() string {
@@ -34,14 +35,14 @@ func (f Fault) Error() string {
 }
 
 // Unwrap returns connectors.ErrTransient for an outage, and otherwise a *connectors.SetupError. That error is wrapped
-// in a *connectors.PassableError if a run starts despite the fault.
+// in a *connector.PassableError if a run starts despite the fault.
 func (f Fault) Unwrap() error {
 	if f.Outage {
 		return connectors.ErrTransient
 	}
 	setup := &connectors.SetupError{Problem: f.Problem, Fix: f.Fix}
 	if f.passable {
-		return &connectors.PassableError{Err: setup}
+		return &connector.PassableError{Err: setup}
 	}
 	return setup
 }
@@ -70,7 +71,7 @@ func Check(ctx context.Context, o Options) []Fault {
 }
 
 // otherTargets returns the targets of the graph's other sinks that use the same connector as the given node.
-func otherTargets(g *dsl.Graph, of *dsl.Node) (all connectors.OtherTargets) {
+func otherTargets(g *dsl.Graph, of *dsl.Node) (all connector.OtherTargets) {
 	for _, n := range g.Nodes {
 		if n != of && n.Kind == dsl.Sink && n.Verb == of.Verb {
 			all = append(all, n.Sink.Target)
@@ -94,7 +95,7 @@ func faultsIn(g *dsl.Graph, n *dsl.Node, err error) (all []Fault) {
 	if err == nil {
 		return nil
 	}
-	if passable, ok := err.(*connectors.PassableError); ok {
+	if passable, ok := err.(*connector.PassableError); ok {
 		all = faultsIn(g, n, passable.Err)
 		for i := range all {
 			all[i].passable = true

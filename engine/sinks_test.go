@@ -12,11 +12,12 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// concurrentSink checks the engine's side of the connectors.ConcurrentSink contract. Its
+// concurrentSink checks the engine's side of the connector.ConcurrentSink contract. Its
 // writers' buffers have no lock, so the race detector also sees a Write during Prepare.
 type concurrentSink struct {
 	t         *testing.T
@@ -28,7 +29,7 @@ type concurrentSink struct {
 	committed []string
 }
 
-func (s *concurrentSink) NewWriter() (connectors.StagedWriter, error) {
+func (s *concurrentSink) NewWriter() (connector.StagedWriter, error) {
 	w := &bufferWriter{sink: s}
 	s.writers[w] = true
 	return w, nil

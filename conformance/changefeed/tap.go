@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/stdout" // a pipeline needs a sink
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	_ "github.com/millrace/millrace/operators/builtin" // as in the program
 )
 
@@ -34,7 +35,7 @@ type Tap struct {
 func NewTap(pipeline string) *Tap {
 	p := &Tap{Rows: map[string]string{}}
 	env := connectors.Env{Pipeline: pipeline, Node: "rows", Logger: slog.New(slog.NewTextHandler(p, nil))}
-	p.Env = env.WithService(connectors.RecordParts{"op"})
+	p.Env = env.WithService(connectorenv.RecordParts{"op"})
 	return p
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
@@ -38,7 +39,7 @@ func resumeMarks(src connectors.Source, split connectors.Split, results []readRe
 			}
 		}
 	}
-	if m, ok := src.(connectors.Marker); ok {
+	if m, ok := src.(connector.Marker); ok {
 		m.ResumeMarks(split.ID, marks)
 	}
 }

@@ -7,18 +7,18 @@ import (
 
 // The engine finds these interfaces by type assertion.
 var (
-	_ connectors.FindingReader  = (*reader)(nil)
-	_ connectors.OriginalReader = (*reader)(nil)
-	_ connector.PacedReader     = (*reader)(nil)
-	_ connector.PausingReader   = (*reader)(nil)
+	_ connector.FindingReader  = (*reader)(nil)
+	_ connector.OriginalReader = (*reader)(nil)
+	_ connector.PacedReader    = (*reader)(nil)
+	_ connector.PausingReader  = (*reader)(nil)
 
 	_ connector.PausingReader = (*replayReader)(nil)
 
-	_ connectors.ConcurrentSink = (*sink)(nil)
-	_ connector.AppendingSink   = (*sink)(nil)
+	_ connector.ConcurrentSink = (*sink)(nil)
+	_ connector.AppendingSink  = (*sink)(nil)
 
 	_ connectors.Replayer        = (*source)(nil)
-	_ connectors.Resumer         = (*source)(nil)
+	_ connector.Resumer          = (*source)(nil)
 	_ connector.Forgetter        = (*source)(nil)
 	_ connector.LiveSource       = (*source)(nil)
 	_ connector.RedecodingSource = (*source)(nil)
@@ -26,8 +26,8 @@ var (
 	_ connector.SharingSource    = (*source)(nil)
 	_ connector.StandbySource    = (*source)(nil)
 
-	_ connectors.OriginalReader = (*tableReader)(nil)
+	_ connector.OriginalReader = (*tableReader)(nil)
 
 	_ connectors.Replayer = (*tableSource)(nil)
-	_ connectors.Resumer  = (*tableSource)(nil)
+	_ connector.Resumer   = (*tableSource)(nil)
 )

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // maxBookmarks bounds the Reads that a finder can go back to: 16 million rows, if they are full.
@@ -73,13 +74,13 @@ func (b *bookmarks) find(line int64, recent bool) (found bookmark, ok bool) {
 	return found, ok
 }
 
-// NewFinder implements connectors.FindingReader.
-func (r *reader) NewFinder() connectors.Finder {
+// NewFinder implements connector.FindingReader.
+func (r *reader) NewFinder() connector.Finder {
 	return &finder{source: r.source, split: connectors.Split{ID: r.source.names.idOf(r.path)}, bookmarks: &r.bookmarks}
 }
 
 // NewFinder returns a finder for a split whose readers come and go.
-func (s *source) NewFinder(split connectors.Split) connectors.Finder {
+func (s *source) NewFinder(split connectors.Split) connector.Finder {
 	return &finder{source: s, split: split}
 }
 
@@ -116,7 +117,7 @@ type finder struct {
 	at     bookmark // of the last row that was asked for
 }
 
-// Find implements connectors.Finder.
+// Find implements connector.Finder.
 func (f *finder) Find(ctx context.Context, line int64, recent bool) (_, text []byte, ok bool) {
 	var m bookmark
 	if f.bookmarks != nil {
@@ -166,7 +167,7 @@ func (f *finder) seek(m bookmark, line int64) bool {
 	return true
 }
 
-// Close implements connectors.Finder.
+// Close implements connector.Finder.
 func (f *finder) Close() error {
 	r := f.reader
 	f.reader = nil

@@ -3,7 +3,7 @@ package file
 import (
 	"bytes"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // originalBytes is the copied text at which a Read ends. An epoch can end a few Reads after memory is short, and
@@ -53,7 +53,7 @@ func (o *originals) copyRecord(first, end int, text []byte) {
 	o.copy(passage{first: first, end: end, text: text})
 }
 
-// Original implements connectors.OriginalReader. The text is in UTF-8, whatever the file's encoding.
+// Original implements connector.OriginalReader. The text is in UTF-8, whatever the file's encoding.
 func (r *reader) Original(row int) []byte {
 	for _, p := range r.originals.passages {
 		if row < p.first || row >= p.end {
@@ -73,9 +73,9 @@ func (r *reader) Original(row int) []byte {
 	return nil
 }
 
-// Original implements connectors.OriginalReader.
+// Original implements connector.OriginalReader.
 func (r *tableReader) Original(row int) []byte {
-	if in, ok := r.in.(connectors.OriginalReader); ok {
+	if in, ok := r.in.(connector.OriginalReader); ok {
 		return in.Original(row)
 	}
 	return nil

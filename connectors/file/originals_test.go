@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 func TestOriginals(t *testing.T) {
@@ -43,7 +43,7 @@ func TestOriginals(t *testing.T) {
 					t.Fatal(err)
 				}
 				for i := range rd.Batch.Rows {
-					if got := r.(connectors.OriginalReader).Original(i); string(got) != want[i] {
+					if got := r.(connector.OriginalReader).Original(i); string(got) != want[i] {
 						t.Fatalf("got %q, want %q", got, want[i])
 					}
 				}
@@ -81,11 +81,11 @@ func TestEveryRecordCanBeFound(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if read += rd.Batch.Rows; string(r.(connectors.OriginalReader).Original(rd.Batch.Rows-1)) != line(int64(read)) {
+				if read += rd.Batch.Rows; string(r.(connector.OriginalReader).Original(rd.Batch.Rows-1)) != line(int64(read)) {
 					t.Errorf("the original of line %d is missing", read)
 				}
 			}
-			f := r.(connectors.FindingReader).NewFinder()
+			f := r.(connector.FindingReader).NewFinder()
 			defer f.Close()
 			for _, n := range []int64{2, 2, 3, int64(c.rows), int64(c.rows / 2), 1, int64(c.rows) + 1} {
 				if _, got, ok := f.Find(t.Context(), n, false); ok != (n <= int64(c.rows)) || ok && string(got) != line(n) {

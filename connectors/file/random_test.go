@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
@@ -254,7 +255,7 @@ func (w *world) names() (names []string) {
 
 // look opens a reader for every split.
 func (w *world) look() {
-	w.source.(connectors.Resumer).Resume(w.committed)
+	w.source.(connector.Resumer).Resume(w.committed)
 	splits, err := w.source.Splits(w.t.Context())
 	w.must(err)
 	w.splits = splits
@@ -320,7 +321,7 @@ func (w *world) abort() {
 // discover looks for new splits as the engine does: with them it begins again.
 func (w *world) discover() {
 	w.commit()
-	w.source.(connectors.Resumer).Resume(w.committed)
+	w.source.(connector.Resumer).Resume(w.committed)
 	splits, err := w.source.Splits(w.t.Context())
 	w.must(err)
 	if !slices.Equal(splits, w.splits) {

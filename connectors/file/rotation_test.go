@@ -46,7 +46,7 @@ func (r *runs) source(follow bool) connectors.Source {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	s.(connectors.Resumer).Resume(r.committed)
+	s.(connector.Resumer).Resume(r.committed)
 	return s
 }
 

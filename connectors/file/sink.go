@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -73,7 +74,7 @@ const flushBytes = 256 << 10
 
 // newSink changes no file. It rejects an output with other columns, so that a pipeline does not
 // replace the running version only to stop.
-func newSink(p *sinkPlan, env connectors.Env) (connectors.ConcurrentSink, error) {
+func newSink(p *sinkPlan, env connectors.Env) (connector.ConcurrentSink, error) {
 	path, err := lake.Absolute(env.Dir, p.stated)
 	if err != nil {
 		return nil, err
@@ -94,8 +95,8 @@ func (s *sink) Write(b *columnar.Batch, rowError func(int32, error)) error {
 	return s.writer.Write(b, rowError)
 }
 
-// NewWriter implements connectors.ConcurrentSink.
-func (s *sink) NewWriter() (connectors.StagedWriter, error) {
+// NewWriter implements connector.ConcurrentSink.
+func (s *sink) NewWriter() (connector.StagedWriter, error) {
 	return &sinkWriter{sink: s}, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 func newTestSink(t *testing.T, path, formatName, pipeline string) connectors.StagedSink {
@@ -297,7 +298,7 @@ func TestSinkFollowsNoLink(t *testing.T) {
 func TestConcurrentWriters(t *testing.T) {
 	const writers, rows, base = 4, 10_000, 1_000_000
 	path := filepath.Join(t.TempDir(), "out.csv")
-	sink := newTestSink(t, path, "csv", "p").(connectors.ConcurrentSink)
+	sink := newTestSink(t, path, "csv", "p").(connector.ConcurrentSink)
 	defer sink.Close()
 	check := func(err error) {
 		if err != nil {

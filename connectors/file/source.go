@@ -115,7 +115,7 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 	return s, nil
 }
 
-// Resume implements connectors.Resumer.
+// Resume implements connector.Resumer.
 func (s *source) Resume(committed map[string][]byte) {
 	s.resumed = committed
 	if !s.isSharing() { // or Splits may not need them

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -312,7 +313,7 @@ func TestRecordParts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := plan.New(connectors.Env{Dir: dir}.WithService(connectors.RecordParts{"line", "path"}), nil)
+	s, err := plan.New(connectors.Env{Dir: dir}.WithService(connectorenv.RecordParts{"line", "path"}), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

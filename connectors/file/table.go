@@ -47,7 +47,7 @@ func newTableSource(o sourceOptions, env connectors.Env) (connectors.Source, err
 	return &tableSource{sourceOptions: o, env: env, files: files}, nil
 }
 
-// Resume implements connectors.Resumer.
+// Resume implements connector.Resumer.
 func (w *tableSource) Resume(committed map[string][]byte) { w.known = w.known || len(committed) > 0 }
 
 // Splits implements connectors.Source.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 )
 
@@ -50,7 +51,7 @@ func newTableTrial(t *testing.T, dir, path string, endless bool) *tableTrial {
 func (trial *tableTrial) open() {
 	trial.t.Helper()
 	if trial.pos != nil {
-		trial.source.(connectors.Resumer).Resume(map[string][]byte{"in": trial.pos})
+		trial.source.(connector.Resumer).Resume(map[string][]byte{"in": trial.pos})
 	}
 	splits, err := trial.source.Splits(trial.t.Context())
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
@@ -36,7 +37,7 @@ func listen(t testing.TB, options, keys string, record ...string) (*connectortes
 	t.Helper()
 	plan := planOf(t, `http_server: {listen: "127.0.0.1:0", path: /in, %s}, %s`, options, keys)
 	box, j := connectortest.NewInbox(), &journal{}
-	box.Start(t, plan.Intake, j.env().WithService(connectors.RecordParts(record))).AwaitConnected()
+	box.Start(t, plan.Intake, j.env().WithService(connectorenv.RecordParts(record))).AwaitConnected()
 	return box, lastURL(j)
 }
 
@@ -155,7 +156,7 @@ func TestServerStoresOnlyNamedHeaders(t *testing.T) {
 	}
 	plan := planOf(t, `http_server: {listen: "127.0.0.1:0", secret: hunter2, signature_header: x-sig}, `+numbers)
 	for _, name := range []string{"authorization", "Cookie", "X-Sig"} {
-		wantSetupError(t, plan.Check(t.Context(), connectors.Env{}.WithService(connectors.RecordParts{"headers." + name})), "holds credentials")
+		wantSetupError(t, plan.Check(t.Context(), connectors.Env{}.WithService(connectorenv.RecordParts{"headers." + name})), "holds credentials")
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -199,7 +200,7 @@ func (r *tableReader) decodeRow(row connectors.IntakeRecord) error {
 	return r.decoder.Decode(row.Value)
 }
 
-// Original implements connectors.OriginalReader.
+// Original implements connector.OriginalReader.
 func (r *tableReader) Original(row int) []byte { return r.poll.rows[r.pos.Offset[row]].Value }
 
 // Committed implements connectors.Reader.
@@ -214,4 +215,4 @@ func (r *tableReader) Close() error {
 	return nil
 }
 
-var _ connectors.OriginalReader = (*tableReader)(nil)
+var _ connector.OriginalReader = (*tableReader)(nil)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/db/mysqlconn"
 )
 
@@ -160,7 +161,7 @@ func (s *session) rightsFault(name mysqlconn.Name, denied []string) error {
 
 // warnOfForeignKeys warns of each foreign key between the table and that of another sink.
 func (s *session) warnOfForeignKeys(ctx context.Context) error {
-	others, _ := connectors.Service[connectors.OtherTargets](s.env)
+	others, _ := connectors.Service[connector.OtherTargets](s.env)
 	if s.Replica || len(others) == 0 {
 		return nil
 	}

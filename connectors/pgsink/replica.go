@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 const (
@@ -42,7 +43,7 @@ func (t *target) inspectReplica(ctx context.Context, conn *pg.Conn, s *state, ve
 
 // warnOfForeignKeys warns of each foreign key between the table and that of another sink.
 func (t *target) warnOfForeignKeys(ctx context.Context, conn *pg.Conn, env connectors.Env, table *relation) error {
-	others, _ := connectors.Service[connectors.OtherTargets](env)
+	others, _ := connectors.Service[connector.OtherTargets](env)
 	if t.Replica || table == nil || len(others) == 0 || env.Logger == nil {
 		return nil
 	}

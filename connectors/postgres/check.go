@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // generatedVersion is the first that can publish generated columns.
@@ -44,7 +45,7 @@ func (c *config) checkNow(ctx context.Context, env connectors.Env) error {
 	}
 	err = c.checkReplication(ctx, env, f, faults)
 	if faults != nil && f.Refusal != "" && c.publication == "" && f.isPublished() && f.publication.Rest {
-		return &connectors.PassableError{Err: err} // a run removes the table from the publication before it stops
+		return &connector.PassableError{Err: err} // a run removes the table from the publication before it stops
 	}
 	return err
 }
@@ -66,7 +67,7 @@ func (c *config) checkReplication(ctx context.Context, env connectors.Env, f *fa
 	}
 	lost := fault(invalidated(f.slotName), "`millrace plan` shows how a pipeline that has read from it continues; for any other, run `millrace cleanup`")
 	if faults == nil && err == nil {
-		return &connectors.PassableError{Err: lost} // a run knows whether it has
+		return &connector.PassableError{Err: lost} // a run knows whether it has
 	}
 	return errors.Join(lost, faults, err)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -63,7 +64,7 @@ func newOffline(t testing.TB, m capture.Mode, at position, columns []columnar.Co
 	if m == capture.AsTable {
 		src.Key = []string{"id"}
 	}
-	src.env = src.env.WithService(connectors.RecordParts{"op"})
+	src.env = src.env.WithService(connectorenv.RecordParts{"op"})
 	at.Version = sharedVersion
 	at, _ = decodePosition(at.encode())
 	r, err := newReader([]*source{src}, []position{at}, false)

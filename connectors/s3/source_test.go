@@ -18,6 +18,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/testkit/sinktest"
 	"github.com/millrace/millrace/internal/testkit/sourcetest"
 )
@@ -164,7 +166,7 @@ func TestARowOfTextIsDecodedAgainWithItsObject(t *testing.T) {
 	m.put("t/k=1/a", []byte("s,n\nx,1\n"))
 	m.put("t/k=2/a", []byte("n,s\n2,y\n3,z"))
 	r := newRun(t, m.verb("t/", "")+", format: csv, schema: {k: int64, n: int64, s: string}")
-	r.Env = r.Env.WithService(connectors.RecordParts{"line"})
+	r.Env = r.Env.WithService(connectorenv.RecordParts{"line"})
 	r.Expect("1 1 x 2", "2 2 y 2", "2 3 z 3")
 	if got := r.Redecode(6, "3,z"); !slices.Equal(got, []string{"2 3 z 3"}) {
 		t.Errorf("decoded as %q", got)
@@ -363,7 +365,7 @@ func TestFoldersAreColumns(t *testing.T) {
 	m.put("t/day=2026-01-31/c=a%2Fb/n=7/x", sourcetest.Container(t, "parquet", sinktest.Rows(t, "n: int64, s: string", `{"n":1,"s":"p"}`)))
 	m.put("t/day=2026-02-01/c=__HIVE_DEFAULT_PARTITION__/x", sourcetest.Container(t, "parquet", sinktest.Rows(t, "s: string|null, n: int64", `{"n":2,"s":"q"}`, `{"n":3}`)))
 	r := newRun(t, m.verb("t/", "")+", schema: {day: timestamp, s: string, c: string|null, n: int64}")
-	r.Env = r.Env.WithService(connectors.RecordParts{"line", "path"})
+	r.Env = r.Env.WithService(connectorenv.RecordParts{"line", "path"})
 	r.Expect("2026-01-31T00:00:00Z p a/b 7 1 s3://lake/t/day=2026-01-31/c=a%2Fb/n=7/x",
 		"2026-02-01T00:00:00Z q (null) 2 1 s3://lake/t/day=2026-02-01/c=__HIVE_DEFAULT_PARTITION__/x",
 		"! s3://lake/t/day=2026-02-01/c=__HIVE_DEFAULT_PARTITION__/x:2: column s: null; declare it string|null if that is allowed")
@@ -471,7 +473,7 @@ func TestCheckAndDescribe(t *testing.T) {
 		m.verb("emptied/", "") + ofNumbers:                        "nothing matches s3://lake/emptied/",
 		m.verb("text/", "") + ", format: csv, schema: {m: int64}": "s3://lake/text/a.csv",
 	} {
-		if passable, ok := errors.AsType[*connectors.PassableError](check(keys)); !ok || !strings.Contains(passable.Error(), want) {
+		if passable, ok := errors.AsType[*connector.PassableError](check(keys)); !ok || !strings.Contains(passable.Error(), want) {
 			t.Errorf("%s: got %v, want a fault that a start passes over, with %q", keys, passable, want)
 		}
 	}

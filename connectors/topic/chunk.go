@@ -48,15 +48,15 @@ func (c *chunk) markProvisional(headers []client.Header, hash uint64) []client.H
 	return append(headers, c.provisional[c.n])
 }
 
-// appendAll is connectors.BatchWriter.AppendAll for any writer.
+// appendAll is connector.BatchWriter.AppendAll for any writer.
 func appendAll(out connectors.LogWriter, topic string, messages []client.Message) (n int, err error) {
-	if w, ok := out.(connectors.BatchWriter); ok {
+	if w, ok := out.(connector.BatchWriter); ok {
 		return w.AppendAll(topic, messages)
 	}
 	for i, m := range messages {
 		if len(m.Headers) == 0 {
 			err = out.Append(topic, m.Partition, m.TimestampMs, m.Key, m.Value)
-		} else if w, ok := out.(connectors.HeaderWriter); ok {
+		} else if w, ok := out.(connector.HeaderWriter); ok {
 			err = w.AppendWithHeaders(topic, m.Partition, m.TimestampMs, m.Key, m.Value, m.Headers)
 		} else {
 			err = fmt.Errorf("write to %s: %T does not support headers", topic, out)

@@ -7,15 +7,15 @@ import (
 
 // The engine finds these interfaces by type assertion.
 var (
-	_ connectors.FindingReader   = findingReader{}
-	_ connectors.LookaheadReader = findingReader{}
+	_ connector.FindingReader    = findingReader{}
+	_ connector.LookaheadReader  = findingReader{}
 	_ connector.ContentsReader   = findingReader{}
 	_ connector.ForwardingReader = findingReader{}
 	_ connector.RecallingReader  = findingReader{}
 	_ connector.WatermarkReader  = findingReader{}
 
-	_ connectors.FindingReader   = intakeReader{}
-	_ connectors.LookaheadReader = intakeReader{}
+	_ connector.FindingReader    = intakeReader{}
+	_ connector.LookaheadReader  = intakeReader{}
 	_ connector.ForwardingReader = intakeReader{}
 	_ connector.WatermarkReader  = intakeReader{}
 
@@ -30,11 +30,11 @@ var (
 
 	_ connector.ForwardingReader = (*redecoder)(nil)
 
-	_ connectors.LogOpener     = (*router)(nil)
+	_ connector.LogOpener      = (*router)(nil)
 	_ connector.ForwardingSink = (*router)(nil)
 	_ connector.WatermarkSink  = (*router)(nil)
 
-	_ connectors.LogOpener      = (*sink)(nil)
+	_ connector.LogOpener       = (*sink)(nil)
 	_ connector.ForwardingSink  = (*sink)(nil)
 	_ connector.ProvisionalSink = (*sink)(nil)
 	_ connector.WatermarkSink   = (*sink)(nil)
@@ -49,7 +49,7 @@ var (
 	_ connector.SkippingSource      = (*source)(nil)
 	_ connector.WatermarkSource     = (*source)(nil)
 
-	_ connectors.LookaheadReader = splitReader{}
+	_ connector.LookaheadReader  = splitReader{}
 	_ connector.ForwardingReader = splitReader{}
 	_ connector.WatermarkReader  = splitReader{}
 )

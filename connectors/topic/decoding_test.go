@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	_ "github.com/millrace/millrace/connectors/codec/avro"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/operators/spec"
@@ -171,7 +172,7 @@ func TestSinkWritesKeysWithASchemaAndTombstonesWithout(t *testing.T) {
 	}
 	b, out := rows(s, []any{1, 7}, []any{2, 7}), &written{partitions: 1}
 	b.Back = []bool{false, true}
-	if err := errors.Join(sink.(connectors.LogOpener).Open(t.Context()), sink.Write(b, out, nil)); err != nil {
+	if err := errors.Join(sink.(connector.LogOpener).Open(t.Context()), sink.Write(b, out, nil)); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{fmt.Sprintf("t/0 now %s %s\x0e", avro(1, 7), avro(2, 1)), fmt.Sprintf("t/0 now %s ", avro(1, 7))}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -51,8 +51,8 @@ func (r *refetcher) close() error {
 // findingReader is a reader whose records can be fetched again.
 type findingReader struct{ splitReader }
 
-// NewFinder implements connectors.FindingReader.
-func (r findingReader) NewFinder() connectors.Finder {
+// NewFinder implements connector.FindingReader.
+func (r findingReader) NewFinder() connector.Finder {
 	return &finder{log: r.source.refetcher, partition: r.cursor.Partition}
 }
 
@@ -127,7 +127,7 @@ type finder struct {
 	seeker    seeker
 }
 
-// Find implements connectors.Finder. An offset never names two records, however old it is.
+// Find implements connector.Finder. An offset never names two records, however old it is.
 func (f *finder) Find(ctx context.Context, offset int64, _ bool) (key, value []byte, ok bool) {
 	if !covers(f.fetched, offset) {
 		got, err := f.log.fetch(ctx, f.partition, offset)
@@ -142,7 +142,7 @@ func (f *finder) Find(ctx context.Context, offset int64, _ bool) (key, value []b
 	return f.seeker.seek(f.fetched, offset)
 }
 
-// Close implements connectors.Finder.
+// Close implements connector.Finder.
 func (f *finder) Close() error {
 	f.seeker.release()
 	return nil

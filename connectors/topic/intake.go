@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators/columnar"
@@ -61,7 +62,7 @@ func PlanIntake(in connectors.SourceInput, p connectors.SourcePlan) (*connectors
 }
 
 // asHeaders returns the parts of a topic's records that hold the parts of an intake's.
-func asHeaders(names []string) (parts connectors.RecordParts) {
+func asHeaders(names []string) (parts connectorenv.RecordParts) {
 	for _, name := range names {
 		if name != timePart {
 			name = headersPart + "." + name
@@ -152,13 +153,13 @@ func (r intakeReader) Read(ctx context.Context) (*connectors.Read, error) {
 	return got, err
 }
 
-// NewFinder implements connectors.FindingReader.
-func (r intakeReader) NewFinder() connectors.Finder { return keyless{r.findingReader.NewFinder()} }
+// NewFinder implements connector.FindingReader.
+func (r intakeReader) NewFinder() connector.Finder { return keyless{r.findingReader.NewFinder()} }
 
 // keyless hides the keys of an intake, which are not the sender's.
-type keyless struct{ connectors.Finder }
+type keyless struct{ connector.Finder }
 
-// Find implements connectors.Finder.
+// Find implements connector.Finder.
 func (f keyless) Find(ctx context.Context, offset int64, recent bool) (key, value []byte, ok bool) {
 	_, value, ok = f.Finder.Find(ctx, offset, recent)
 	return nil, value, ok

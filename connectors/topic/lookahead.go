@@ -19,7 +19,7 @@ type splitReader struct {
 	source *source
 }
 
-// Lookahead implements connectors.LookaheadReader.
+// Lookahead implements connector.LookaheadReader.
 func (r splitReader) Lookahead(ctx context.Context, pos []byte) (connectors.Reader, error) {
 	s, tp := r.source, r.cursor.Partition
 	offset, err := s.offset(ctx, tp, pos)

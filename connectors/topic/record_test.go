@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/testkit/testwait"
@@ -73,7 +74,7 @@ func TestRecordParts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := plan.New(connectors.Env{}.WithService(connectors.RecordParts(strings.Fields(c.parts))).WithService(client.FromKgo(cl)), nil)
+		s, err := plan.New(connectors.Env{}.WithService(connectorenv.RecordParts(strings.Fields(c.parts))).WithService(client.FromKgo(cl)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

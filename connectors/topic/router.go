@@ -106,7 +106,7 @@ type route struct {
 // badTopic is why a row cannot go to its topic.
 type badTopic struct{ error }
 
-// Open implements connectors.LogOpener.
+// Open implements connector.LogOpener.
 func (r *router) Open(ctx context.Context) error {
 	r.ctx = ctx
 	return nil

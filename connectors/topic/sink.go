@@ -46,7 +46,7 @@ func newSink(topic string, e codec.Encoder, headers []headerProgram) *sink {
 	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), chunk: chunk{text: []byte{}}}
 }
 
-// Open implements connectors.LogOpener.
+// Open implements connector.LogOpener.
 func (s *sink) Open(ctx context.Context) error {
 	err := s.prepare(ctx, codec.Open)
 	s.opened = err == nil
@@ -93,7 +93,7 @@ func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(
 		nowMs: now.UnixMilli(), oldestMs: math.MinInt64,
 	}
 	s.nextPartition = w.keyless + 1
-	_, w.takesHeaders = out.(connectors.HeaderWriter)
+	_, w.takesHeaders = out.(connector.HeaderWriter)
 	s.chunk.reset() // an encoder may have panicked
 	w.beginHeaders(now)
 	w.batchHeader = w.contentsHeader(now)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
@@ -26,7 +28,7 @@ func open(t *testing.T, c client.Cluster, start string) connectors.Source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if connectors.LogTopic(plan) != "t" || plan.Bounded {
+	if connector.LogTopic(plan) != "t" || plan.Bounded {
 		t.Fatalf("planned %+v", plan)
 	}
 	s, err := plan.New(connectors.Env{}.WithService(c), nil)
@@ -155,7 +157,7 @@ func TestSourceDeletesRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := plan.New(connectors.Env{}.WithService(connectors.RecordParts{"key"}).WithService(c), nil)
+	s, err := plan.New(connectors.Env{}.WithService(connectorenv.RecordParts{"key"}).WithService(c), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func init() {
 // Origin names a topic as the SourcePlan.Origin of a source.
 type Origin string
 
-// Topic implements connectors.LogOrigin.
+// Topic implements connector.LogOrigin.
 func (o Origin) Topic() string { return string(o) }
 
 // Cluster returns the log that the pipeline runs on, or nil if env has none.

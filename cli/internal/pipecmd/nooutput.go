@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/cli/internal/term"
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/contract/connector"
@@ -36,7 +35,7 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 	for i, n := range g.Nodes {
 		switch read := s.Nodes[i].In; {
 		case n.Kind == dsl.Source && read > 0 || n.Kind != dsl.Source && (pipeview.RowsRead(s) == 0 || s.RowsOut > 0):
-		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
+		case n.Kind == dsl.Source && connector.LogTopic(n.Source) != "":
 			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file" && !strings.Contains(n.Config.Get("path").Text, "**"): // which Glob lacks
 			why = append(why, explainEmptyFile(g, n, resumed))
@@ -93,7 +92,7 @@ func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed bool) string {
 
 // explainEmptyTopic explains why a topic source read nothing.
 func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed bool, c *client.Client) string {
-	topic := connectors.LogTopic(n.Source)
+	topic := connector.LogTopic(n.Source)
 	described, err := logrange.DescribeTopics(ctx, c, connector.LogTopics(n.Source), connector.LogTopics(n.Source).Has)
 	if err != nil {
 		return "no records were read from " + topic

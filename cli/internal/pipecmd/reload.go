@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/watch"
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -256,7 +256,7 @@ const checkTimeout = 30 * time.Second
 func checkSetup(ctx context.Context, o engine.Options, was *dsl.Graph) (err error) {
 	for _, f := range engine.Check(ctx, o) {
 		known := slices.ContainsFunc(was.Nodes, func(n *dsl.Node) bool { return n.Kind == f.Node.Kind && was.YAML(n) == o.Graph.YAML(f.Node) })
-		if !(f.Outage && known) && !errors.As(f, new(*connectors.PassableError)) {
+		if !(f.Outage && known) && !errors.As(f, new(*connector.PassableError)) {
 			err = errors.Join(err, f)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -242,7 +243,7 @@ func (r Single) Read(ctx context.Context) (*connectors.Read, error) {
 	return all.Members[0], nil
 }
 
-// Original implements connectors.OriginalReader.
+// Original implements connector.OriginalReader.
 func (r Single) Original(row int) []byte { return r.Reader.Original(0, row) }
 
 // Committed implements connectors.Reader.
@@ -250,4 +251,4 @@ func (r Single) Committed(ctx context.Context, pos []byte) error {
 	return r.Reader.Committed(ctx, [][]byte{pos})
 }
 
-var _ connectors.OriginalReader = Single{}
+var _ connector.OriginalReader = Single{}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
 )
 
@@ -59,7 +60,7 @@ func (o *origin) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	if err := cmp.Or(o.checkSpelling(definitions(p.records)), p.checkMembers()); err != nil {
-		return &connectors.PassableError{Err: err} // only the reader knows whether this is the first start
+		return &connector.PassableError{Err: err} // only the reader knows whether this is the first start
 	}
 	return nil
 }
@@ -128,7 +129,7 @@ func (*source) Splits(context.Context) ([]connectors.Split, error) {
 	return []connectors.Split{{ID: "changes"}}, nil
 }
 
-// ResumeMarks implements connectors.Marker.
+// ResumeMarks implements connector.Marker.
 func (s *source) ResumeMarks(_ string, marks map[string][]byte) { s.marks = marks }
 
 // Open implements connectors.Source.
@@ -146,4 +147,4 @@ func definitions(records []*record) (all []*Definition) {
 	return all
 }
 
-var _ connectors.Marker = (*source)(nil)
+var _ connector.Marker = (*source)(nil)

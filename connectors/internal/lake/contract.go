@@ -7,12 +7,12 @@ import (
 
 // The engine finds these interfaces by type assertion.
 var (
-	_ connectors.LookaheadReader = (*background)(nil)
+	_ connector.LookaheadReader = (*background)(nil)
 
-	_ connectors.FindingReader   = findingReader{}
-	_ connectors.LookaheadReader = findingReader{}
+	_ connector.FindingReader   = findingReader{}
+	_ connector.LookaheadReader = findingReader{}
 
-	_ connectors.Marker          = (*source)(nil)
+	_ connector.Marker           = (*source)(nil)
 	_ connectors.Replayer        = (*source)(nil)
 	_ connector.RedecodingSource = (*source)(nil)
 	_ connector.Restarter        = (*source)(nil)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/connector"
 )
 
 // findingReader is the reader of a stream, whose marks lead from the offset of a row back to its object.
@@ -14,8 +14,8 @@ type findingReader struct {
 	memory *memory
 }
 
-// NewFinder implements connectors.FindingReader.
-func (r findingReader) NewFinder() connectors.Finder {
+// NewFinder implements connector.FindingReader.
+func (r findingReader) NewFinder() connector.Finder {
 	return &finder{source: r.source, memory: r.memory}
 }
 
@@ -29,7 +29,7 @@ type finder struct {
 	raws    *rawRows
 }
 
-// Find implements connectors.Finder.
+// Find implements connector.Finder.
 func (f *finder) Find(ctx context.Context, offset int64, _ bool) (_, value []byte, ok bool) {
 	if !f.at.holds(offset) {
 		p, ok := f.passageAt(offset)
@@ -79,7 +79,7 @@ func (f *finder) passageAt(offset int64) (p passage, ok bool) {
 	return p, false
 }
 
-// Close implements connectors.Finder.
+// Close implements connector.Finder.
 func (f *finder) Close() error {
 	content := f.content
 	f.content = nil

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// Lookahead implements connectors.LookaheadReader. It ends with the object, so that a row's verdict does not
+// Lookahead implements connector.LookaheadReader. It ends with the object, so that a row's verdict does not
 // depend on which other objects there are.
 func (b *background) Lookahead(ctx context.Context, pos []byte) (connectors.Reader, error) {
 	s := b.source

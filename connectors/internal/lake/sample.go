@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/glob"
 )
 
@@ -46,7 +47,7 @@ func (p *sourcePlan) check(ctx context.Context, env connectors.Env) error {
 	case err != nil:
 		return fmt.Errorf("list %s: %w", s.name(), err)
 	case len(objects) == 0 && !s.follow: // a mistake, unless earlier runs have read what is now gone
-		return &connectors.PassableError{Err: noMatch(s.name())}
+		return &connector.PassableError{Err: noMatch(s.name())}
 	case len(objects) == 0:
 		s.logger.Warn("nothing matches the pattern yet", "pattern", s.name())
 		return nil
@@ -60,7 +61,7 @@ func (p *sourcePlan) check(ctx context.Context, env connectors.Env) error {
 	case errors.Is(err, ErrChanged), unreadable && s.follow && s.unsettled(o):
 		return nil
 	case unreadable:
-		return &connectors.PassableError{Err: err}
+		return &connector.PassableError{Err: err}
 	}
 	return err
 }

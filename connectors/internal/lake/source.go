@@ -123,7 +123,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	return splits, nil
 }
 
-// ResumeMarks implements connectors.Marker.
+// ResumeMarks implements connector.Marker.
 func (s *source) ResumeMarks(split string, marks map[string][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

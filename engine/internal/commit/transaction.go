@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -127,14 +127,14 @@ func (w *TaskWriter) Append(topic string, partition int32, timestampMs int64, ke
 	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, nil)
 }
 
-// AppendWithHeaders implements connectors.HeaderWriter.
+// AppendWithHeaders implements connector.HeaderWriter.
 func (w *TaskWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
 	w.one[0] = client.Message{Partition: partition, TimestampMs: timestampMs, Key: key, Value: value, Headers: headers}
 	_, err := w.AppendAll(topic, w.one[:])
 	return err
 }
 
-// AppendAll implements connectors.BatchWriter.
+// AppendAll implements connector.BatchWriter.
 func (w *TaskWriter) AppendAll(topic string, messages []client.Message) (int, error) {
 	acceptable, rejected := w.txn.Rejected.first(topic, messages)
 	n, err := w.txn.Log.AppendAll(topic, messages[:acceptable])
@@ -180,6 +180,6 @@ func (w *TaskWriter) TakeAppended() (n int64) {
 func (*TaskWriter) TooLarge(err error) bool { return errors.Is(err, client.ErrRecordTooLarge) }
 
 var (
-	_ connectors.BatchWriter  = (*TaskWriter)(nil)
-	_ connectors.HeaderWriter = (*TaskWriter)(nil)
+	_ connector.BatchWriter  = (*TaskWriter)(nil)
+	_ connector.HeaderWriter = (*TaskWriter)(nil)
 )

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators"
@@ -173,7 +174,7 @@ func (fp *Fingerprinter) present(log *Recorded) *Fingerprints {
 func Inputs(g *dsl.Graph) (inputs []string) {
 	for _, n := range g.Nodes {
 		if n.Kind == dsl.Source {
-			inputs = append(inputs, strings.TrimSpace(n.Verb+" "+connectors.LogTopic(n.Source)))
+			inputs = append(inputs, strings.TrimSpace(n.Verb+" "+connector.LogTopic(n.Source)))
 		}
 	}
 	slices.Sort(inputs)

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -70,7 +71,7 @@ func (e *epochs) start(file string) {
 	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
 	e.must(err)
 	e.last, e.source = NewEpoch(plan.New(g)), g.Nodes[0]
-	e.tp = client.TopicPartition{Topic: connectors.LogTopic(e.source.Source)}
+	e.tp = client.TopicPartition{Topic: connector.LogTopic(e.source.Source)}
 	recorded := e.recorded()
 	_, err = e.last.Load(recorded)
 	e.must(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/arrivals"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/newtopic"
 )
@@ -47,7 +48,7 @@ func (l *Log) recordLife(ctx context.Context, source *dsl.Node) (life time.Durat
 	if plan.HasIntake(source) {
 		return source.Source.Intake.Keep, true, nil
 	}
-	configs, err := l.client.TopicConfigs(ctx, connectors.LogTopic(source.Source))
+	configs, err := l.client.TopicConfigs(ctx, connector.LogTopic(source.Source))
 	if errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrUnknownTopic) {
 		return 0, false, nil
 	} else if err != nil || !client.Expires(configs) {

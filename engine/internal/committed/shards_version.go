@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -109,7 +109,7 @@ func shapeWith(p *plan.Plan, describeStage func(io.Writer, *dsl.Node)) string {
 		for _, n := range p.Graph.Nodes {
 			switch {
 			case n.Kind == dsl.Source:
-				fmt.Fprintf(w, "source %q %q %t\n", n.Name, connectors.LogTopic(n.Source), plan.HasIntake(n))
+				fmt.Fprintf(w, "source %q %q %t\n", n.Name, connector.LogTopic(n.Source), plan.HasIntake(n))
 			case n.Kind == dsl.Sink:
 				describeSinkShape(w, n)
 			case plan.Keyed(n):

@@ -288,7 +288,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 	s.timer, s.results = b.measure(c, n), b.env.Progress.Results(n)
 	if n.Sink.Log == nil && n.Sink.Outbox == nil {
 		s.write = b.env.Sinks[n].write
-		if concurrent, ok := b.env.Sinks[n].staged.(connectors.ConcurrentSink); ok {
+		if concurrent, ok := b.env.Sinks[n].staged.(connector.ConcurrentSink); ok {
 			w, err := concurrent.NewWriter()
 			if err != nil {
 				return nil, fmt.Errorf("open a writer of sink %s: %w", n.Name, err)
@@ -305,7 +305,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 	s.log, s.out = log, b.env.NewSinkWriter(b.ctx, n)
 	s.provisional, _ = log.(connector.ProvisionalSink)
 	b.closers = append(b.closers, log.Close)
-	if o, ok := log.(connectors.LogOpener); ok {
+	if o, ok := log.(connector.LogOpener); ok {
 		if err := o.Open(b.ctx); err != nil {
 			return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
@@ -125,7 +126,7 @@ type Split struct {
 	Hold      sinkwatermark.Hold // the committed state of its wait for an upstream pipeline
 	Newest    *int64             // no row so far has a later event time; nil if unknown
 	Began     *int64             // the watermark of the others, at which it began as a new partition; otherwise nil
-	Marks     map[string][]byte  // the committed marks; see connectors.Marker
+	Marks     map[string][]byte  // the committed marks; see connector.Marker
 	Arrivals  *arrivals.Journal  // the times of arrival to repeat, or nil
 	Entries   []*redrive.Entry   // redriven dead letters, which enter before the split is read
 
@@ -135,7 +136,7 @@ type Split struct {
 }
 
 func (s Split) resumeMarks() {
-	if m, ok := s.Source.(connectors.Marker); ok {
+	if m, ok := s.Source.(connector.Marker); ok {
 		m.ResumeMarks(s.ID, s.Marks)
 	}
 }

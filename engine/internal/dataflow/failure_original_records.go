@@ -15,9 +15,9 @@ import (
 // which would slow down the rows that succeed. A record comes from the read that is still in progress. After a
 // shuffle that read is over, so the record is read again by the source, partition and offset that the row carries.
 type originals struct {
-	find    func(f connectors.Finder, offset int64, recent bool) (key, value []byte, ok bool)
+	find    func(f connector.Finder, offset int64, recent bool) (key, value []byte, ok bool)
 	readers *findingReaders
-	finders map[columnar.Origin]connectors.Finder
+	finders map[columnar.Origin]connector.Finder
 	shared  []columnar.Origin // the origins in finders that a sharedTask reads, oldest first
 }
 
@@ -38,12 +38,12 @@ func (r *findingReaders) add(source string, s connectors.Split, reader connector
 }
 
 // newFinder returns a finder for the rows of an origin, or nil.
-func (r *findingReaders) newFinder(origin columnar.Origin) connectors.Finder {
+func (r *findingReaders) newFinder(origin columnar.Origin) connector.Finder {
 	if tasks, ok := r.shared.Load(origin.Source()); ok {
 		return tasks.([]*sharedTask)[int(origin.Partition())%maxTasks].newFinder(origin.Partition())
 	}
 	reader, _ := r.byOrigin.Load(origin)
-	if finding, ok := reader.(connectors.FindingReader); ok {
+	if finding, ok := reader.(connector.FindingReader); ok {
 		return finding.NewFinder()
 	}
 	return nil
@@ -52,8 +52,8 @@ func (r *findingReaders) newFinder(origin columnar.Origin) connectors.Finder {
 // newOriginals returns the originals of a chain that lives until ctx ends.
 func newOriginals(ctx context.Context, readers *findingReaders) *originals {
 	return &originals{
-		readers: readers, finders: map[columnar.Origin]connectors.Finder{},
-		find: func(f connectors.Finder, offset int64, recent bool) ([]byte, []byte, bool) {
+		readers: readers, finders: map[columnar.Origin]connector.Finder{},
+		find: func(f connector.Finder, offset int64, recent bool) ([]byte, []byte, bool) {
 			return f.Find(ctx, offset, recent)
 		},
 	}
@@ -100,7 +100,7 @@ func (o *originals) close() (err error) {
 // liveRead is the read whose rows are passing through a chain. It is zero between reads, and in
 // the chain of a keyed operator.
 type liveRead struct {
-	reader    connectors.OriginalReader // may be nil
+	reader    connector.OriginalReader  // may be nil
 	recalling connector.RecallingReader // likewise
 	pos       *columnar.Positions
 }

@@ -93,7 +93,7 @@ type splitTask struct {
 // setReader makes the task read a split. A second reader that looks ahead in the split lives until ctx ends.
 func (s *splitTask) setReader(ctx context.Context, source connectors.Source, split connectors.Split, reader connectors.Reader) {
 	s.split, s.reader = split, reader
-	s.live.reader, _ = reader.(connectors.OriginalReader)
+	s.live.reader, _ = reader.(connector.OriginalReader)
 	s.live.recalling, _ = reader.(connector.RecallingReader)
 	switch n := s.node; {
 	case n.RecordTimes:

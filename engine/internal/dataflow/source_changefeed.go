@@ -39,7 +39,7 @@ type feedTask struct {
 	cut     bool // a barrier has already cut the transaction that it is in
 }
 
-// memberOriginals is the connectors.OriginalReader of a member.
+// memberOriginals is the connector.OriginalReader of a member.
 type memberOriginals struct {
 	reader connectors.ChangefeedReader
 	member int

@@ -456,7 +456,7 @@ func (t *sharedTask) endEpoch(req *barrierRequest) error {
 }
 
 // newFinder returns a finder if the task has the split. Any goroutine can call it.
-func (t *sharedTask) newFinder(partition int32) connectors.Finder {
+func (t *sharedTask) newFinder(partition int32) connector.Finder {
 	for i := range t.all {
 		if s := &t.all[i]; s.partition == partition {
 			return t.live.NewFinder(s.split())

@@ -20,7 +20,7 @@ import (
 type lookahead struct {
 	// open opens the split for a second reader; nil if the source allows none.
 	open func(ctx context.Context, pos []byte) (connectors.Reader, error)
-	// ofLog is set if open comes from a connectors.LookaheadReader, as for a topic.
+	// ofLog is set if open comes from a connector.LookaheadReader, as for a topic.
 	ofLog bool
 
 	following eventtime.LaterRows // the timed rows of the batch, then the rows read ahead; empty until needed
@@ -30,7 +30,7 @@ type lookahead struct {
 
 // useReaderLookahead uses the reader's own lookahead, if it has one.
 func (e *timeAssigner) useReaderLookahead(r connectors.Reader) {
-	if ahead, ok := r.(connectors.LookaheadReader); ok && e.node.Table == nil { // a table's rows are in no order of time
+	if ahead, ok := r.(connector.LookaheadReader); ok && e.node.Table == nil { // a table's rows are in no order of time
 		e.open, e.ofLog = ahead.Lookahead, true
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -80,7 +80,7 @@ func (f *finalRows) subject() string {
 // rewind returns the command that reads the rows again.
 func (f *finalRows) rewind(file string) string {
 	to := f.since()
-	if slices.ContainsFunc(plan.SourcesOf(f.at), func(n *dsl.Node) bool { return connectors.LogTopic(n.Source) == "" }) {
+	if slices.ContainsFunc(plan.SourcesOf(f.at), func(n *dsl.Node) bool { return connector.LogTopic(n.Source) == "" }) {
 		to = "earliest" // only a topic can be read from a time
 	}
 	if f.time > time.Now().UnixMicro() { // the rows were written before their event time

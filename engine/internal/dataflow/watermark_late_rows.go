@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -212,7 +212,7 @@ func (l *lateRows) explain() string {
 	}
 	gap := time.Duration(min(m.time-m.newest, int64(time.Duration(1<<62)/time.Microsecond))) * time.Microsecond
 	unsorted := "raise out_of_order"
-	if connectors.LogTopic(l.head.Source) != "" {
+	if connector.LogTopic(l.head.Source) != "" {
 		unsorted += ", or set event_time in the pipeline that writes the topic, if one does"
 	}
 	rewind := shell.Rewind(cmp.Or(l.file, "FILE"), "earliest")

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -23,7 +23,7 @@ func (s *splitTask) reportWatermarkStatus(acks *Acks) {
 	if t := s.node.EventTime; t == nil || t.Arrival || !matters || s.released || s.ended.Load() {
 		return
 	}
-	status.Topic = connectors.LogTopic(s.node.Source) != ""
+	status.Topic = connector.LogTopic(s.node.Source) != ""
 	if s.shared != nil {
 		s.shared.addSplits(&status)
 	} else {

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
@@ -176,6 +175,6 @@ func (q *queue) measure(ctx context.Context, at plan.Intake) (unread, mean int64
 }
 
 var (
-	_ connectors.LogOrigin    = (*queue)(nil)
+	_ connector.LogOrigin     = (*queue)(nil)
 	_ connector.IntakeReading = (*queue)(nil)
 )

@@ -52,7 +52,7 @@ type RejectedRow struct {
 
 	// If the record did not decode, Row is nil, Key and Record hold the first 4 KiB of its key and value, and Truncated
 	// is set if the value was longer. If the record did decode, Record is set in the same way, but only for a row from a
-	// connectors.OriginalReader that had not yet entered a keyed operator.
+	// connector.OriginalReader that had not yet entered a keyed operator.
 	Key, Record []byte
 }
 

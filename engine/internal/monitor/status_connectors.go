@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 )
 
 // Remote is what a connector has reported about the external system that it reads or writes.
@@ -28,7 +29,7 @@ type remote struct {
 	rewritten            atomic.Int64
 }
 
-// Health returns the connectors.Health of a node. The result also implements connectors.Losses and connectors.Rewrites.
+// Health returns the connectors.Health of a node. The result also implements connectorenv.Losses and connectorenv.Rewrites.
 func (p *Progress) Health(n *dsl.Node) connectors.Health { return health{p, n, &p.Node(n).remote} }
 
 type health struct {
@@ -42,10 +43,10 @@ func (h health) Outage(err error) {
 	h.progress.reportOutage(outageKey{node: h.node}, err)
 }
 
-// Lose implements connectors.Losses.
+// Lose implements connectorenv.Losses.
 func (h health) Lose(kind string, rows int64, text string) { h.progress.Lose(h.node, kind, rows, text) }
 
-// Rewrote implements connectors.Rewrites.
+// Rewrote implements connectorenv.Rewrites.
 func (h health) Rewrote(bytes int64) { h.rewritten.Add(bytes) }
 
 func (h health) Backlog(bytes int64) {
@@ -74,7 +75,7 @@ func (p *Progress) remoteOf(n *dsl.Node) Remote {
 }
 
 var (
-	_ connectors.Health   = health{}
-	_ connectors.Losses   = health{}
-	_ connectors.Rewrites = health{}
+	_ connectors.Health     = health{}
+	_ connectorenv.Losses   = health{}
+	_ connectorenv.Rewrites = health{}
 )

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -137,7 +136,7 @@ func GivesKeys(g *dsl.Graph, source *dsl.Node) bool {
 // asked for that. Records that are only forwarded count nowhere.
 func (p *Plan) NeedsStreamTopic(source *dsl.Node) bool {
 	changes, hasOption := source.Config.Values[connector.ChangesOption]
-	if !hasOption || changes.Bool || connectors.LogTopic(source.Source) == "" || p.IsTableSource(source) {
+	if !hasOption || changes.Bool || connector.LogTopic(source.Source) == "" || p.IsTableSource(source) {
 		return false
 	}
 	if source.Forwards == nil {
@@ -145,7 +144,7 @@ func (p *Plan) NeedsStreamTopic(source *dsl.Node) bool {
 	}
 	return slices.ContainsFunc(p.Graph.Nodes, func(n *dsl.Node) bool {
 		return n.Forwards == nil && slices.ContainsFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool {
-			return e.From != nil && e.Port != ErrorsPort && slices.Contains(e.From.Forwards, connectors.LogTopic(source.Source))
+			return e.From != nil && e.Port != ErrorsPort && slices.Contains(e.From.Forwards, connector.LogTopic(source.Source))
 		})
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/topicname"
@@ -45,7 +44,7 @@ func (p *Plan) IntakeOf(source *dsl.Node) string { return p.IntakeTopic(p.intake
 // Indexed reports whether the epochs record an event-time index of a source's partitions.
 func (p *Plan) Indexed(source *dsl.Node) bool {
 	repeatable := source.EventTime != nil && (!source.EventTime.Arrival || p.RecordsArrivals(source))
-	return connectors.LogTopic(source.Source) != "" && repeatable && !p.Temporary
+	return connector.LogTopic(source.Source) != "" && repeatable && !p.Temporary
 }
 
 // IntakeID returns the transactional ID with which the active worker writes a source's intake. Sources that receive on

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 )
 
 // This file supports operators that call remote services: they get small batches, and the time at which their epoch
@@ -43,5 +44,5 @@ func (s *Shard) sourceEnv(n *dsl.Node) connectors.Env {
 	if fitting := int(s.pacedTo() / costlyRow); fitting > 0 && (rows == 0 || fitting < rows) {
 		rows = fitting
 	}
-	return s.Env(n).WithService(connectors.RowsInFlight(rows))
+	return s.Env(n).WithService(connectorenv.RowsInFlight(rows))
 }

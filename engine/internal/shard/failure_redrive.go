@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 )
 
@@ -186,9 +187,9 @@ func (w deadLetterWriter) Append(topic string, partition int32, timestampMs int6
 	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, nil)
 }
 
-// AppendWithHeaders implements connectors.HeaderWriter.
+// AppendWithHeaders implements connector.HeaderWriter.
 func (w deadLetterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
 	return w.task.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
 }
 
-var _ connectors.HeaderWriter = deadLetterWriter{}
+var _ connector.HeaderWriter = deadLetterWriter{}

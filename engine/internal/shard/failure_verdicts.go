@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/outbox"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 )
 
 // A verdict is a connector's finding that the system behind it has changed, for example that a replication slot is
@@ -121,7 +122,7 @@ func (s *Shard) DismissDoubts(reasons map[*dsl.Node]string) {
 	s.doubts.dismissed = reasons
 }
 
-// doubtsOf is the connectors.Doubts of one node.
+// doubtsOf is the connectorenv.Doubts of one node.
 type doubtsOf struct {
 	all  *doubts
 	node *dsl.Node
@@ -169,4 +170,4 @@ func (d *doubts) Record(context.Context, *commit.Epoch) error {
 	return nil
 }
 
-var _ connectors.Doubts = doubtsOf{}
+var _ connectorenv.Doubts = doubtsOf{}

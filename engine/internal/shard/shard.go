@@ -249,7 +249,7 @@ func (s *Shard) Discover(ctx context.Context) (Splits, error) {
 	splits := Splits{}
 	s.Last.Positions.ForgetSplits(nil) // splits that were gone may have returned
 	for n, src := range s.Sources {
-		if r, ok := src.(connectors.Resumer); ok {
+		if r, ok := src.(connector.Resumer); ok {
 			r.Resume(s.Last.Positions.Of(n.Name))
 		}
 		if skipping, ok := src.(connector.SkippingSource); ok {
@@ -368,7 +368,7 @@ func (s *Shard) splitStarts(ctx context.Context, listed Splits) (map[*dsl.Node][
 				s.Last.Positions.BeginAtWatermark(n, split.ID, arrival)
 			}
 			var marks committed.Marks
-			if _, has := s.Sources[n].(connectors.Marker); has {
+			if _, has := s.Sources[n].(connector.Marker); has {
 				marks = s.Last.Positions.MarksOf(n, split.ID)
 			}
 			splits[n] = append(splits[n], dataflow.Split{

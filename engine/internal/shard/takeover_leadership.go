@@ -13,7 +13,7 @@ import (
 // Connectors act on remote systems only during a leadership: from the end of a take-over until the worker can
 // no longer be sure that it is the active one. An aborted epoch does not end the leadership.
 
-// Env returns the environment of a running connector, with the services connectors.Ownership and connectors.Doubts.
+// Env returns the environment of a running connector, with the services connectors.Ownership and connectorenv.Doubts.
 func (s *Shard) Env(n *dsl.Node) connectors.Env {
 	return s.Connector(n).WithService(s.Owner.Of(n)).WithService(doubtsOf{&s.doubts, n})
 }

@@ -153,7 +153,7 @@ func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, sou
 			at.Watermark = max(at.Watermark, reached)
 		}
 		b.ends[key] = at
-		if m, ok := source.(connectors.Marker); ok {
+		if m, ok := source.(connector.Marker); ok {
 			m.ResumeMarks(s.ID, b.last.Positions.MarksOf(n, s.ID))
 		}
 		if releases {
@@ -170,7 +170,7 @@ func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, sou
 // withRetired returns the listed splits of a source, followed by the retired splits: splits that were read and are no
 // longer listed, such as files that were renamed or deleted.
 func withRetired(n *dsl.Node, src connectors.Source, listed []connectors.Split, committed map[string][]byte) []connectors.Split {
-	if _, ok := src.(connectors.Resumer); !ok || n.Source.Whole {
+	if _, ok := src.(connector.Resumer); !ok || n.Source.Whole {
 		return listed
 	}
 	all, retired := slices.Clone(listed), maps.Clone(committed)

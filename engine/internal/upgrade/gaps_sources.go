@@ -147,7 +147,7 @@ func (all *replays) inspect(ctx context.Context, n *dsl.Node, source connectors.
 			positions[k.Split] = at.Position
 		}
 	}
-	if resumer, ok := source.(connectors.Resumer); ok {
+	if resumer, ok := source.(connector.Resumer); ok {
 		resumer.Resume(positions)
 	}
 	listed, err := source.Splits(ctx)
@@ -170,7 +170,7 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 	for i, s := range splits {
 		asked[s.ID] = true
 		key := committed.SplitKey{Source: all.last.Names.Of(n), Split: s.ID}
-		if m, ok := source.(connectors.Marker); ok {
+		if m, ok := source.(connector.Marker); ok {
 			m.ResumeMarks(s.ID, all.recorded.MarksOf(key))
 		}
 		at := all.recorded.Splits[key]
@@ -180,7 +180,7 @@ func (all *replays) inspectSplits(ctx context.Context, n *dsl.Node, source conne
 		}
 		r.add(e)
 		r.Deleted += e.Deleted
-		if _, hasMarks := source.(connectors.Marker); !hasMarks && (e.Deleted > 0 || i >= len(listed) && e.Rows > 0) {
+		if _, hasMarks := source.(connector.Marker); !hasMarks && (e.Deleted > 0 || i >= len(listed) && e.Rows > 0) {
 			r.unlisted[s.ID] = at.Position
 		}
 		if e.Deleted > 0 {

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/sinkwatermark"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -37,7 +37,7 @@ func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (e
 	if err != nil {
 		return err
 	}
-	out := r.commits.Txn.NewWriter(ctx).(connectors.BatchWriter)
+	out := r.commits.Txn.NewWriter(ctx).(connector.BatchWriter)
 	tag := client.Header{Key: []byte(sinkwatermark.Header), Value: r.plan.RefreshHeader(r.sink).Append(nil)}
 	tombstone := []client.Message{{BatchHeader: func() client.Header { return tag }}}
 	return stale.each(func(partition int32, key []byte) error {

@@ -12,8 +12,9 @@
 // On a source:
 //
 //   - To record where a split begins, or to plan a replay or a rewind: [Beginner] and [Restarter].
-//   - Before it lists the splits: [SkippingSource], [SelectingSource].
+//   - Before it lists the splits: [Resumer], [SkippingSource], [SelectingSource].
 //   - After it has listed the splits: [Forgetter].
+//   - Before it opens a split: [Marker].
 //   - When it gives the splits to tasks: [SharingSource]. While those tasks run: [LiveSource].
 //   - While the pipeline that writes a topic holds back the watermark: [WatermarkSource].
 //   - After it has measured the lag: [TransactionReporter].
@@ -23,13 +24,16 @@
 // On a reader:
 //
 //   - After a Read: [ForwardingReader] and [WatermarkReader]. [SplitEnded] interprets the error of a Read.
+//   - To show the record of a failed row: [OriginalReader] and [FindingReader].
+//   - To judge a jump in event time: [LookaheadReader].
 //   - Before it closes the reader to give another split a turn: [PausingReader].
 //
 // On a sink:
 //
 //   - Before a pipeline's first epoch: [AppendingSink].
-//   - Before the first Write: [WatermarkSink].
+//   - Before the first Write: [LogOpener], [ConcurrentSink] and [WatermarkSink].
 //   - Before a Write of forwarded or provisional rows: [ForwardingSink] and [ProvisionalSink].
 //
-// In the other direction, a connector gets [IntakeReading], [ForwardedTopics] and [GapConsent] from connectors.Service.
+// In the other direction, a connector gets [IntakeReading], [ForwardedTopics], [OtherTargets] and [GapConsent] from
+// connectors.Service, and the engine's connectors.LogWriter is a [HeaderWriter] and a [BatchWriter].
 package connector

@@ -14,8 +14,8 @@ type LiveSource interface {
 	BeginSharing() (stop func())
 	// Version returns a number that changes with a split's data, without opening it, or 0 if there is no data.
 	Version(split string) uint64
-	// NewFinder is that of a connectors.FindingReader, whether or not the split is open.
-	NewFinder(connectors.Split) connectors.Finder
+	// NewFinder is that of a FindingReader, whether or not the split is open.
+	NewFinder(connectors.Split) Finder
 }
 
 // PausingReader is a reader of a SharingSource that can be closed before io.EOF.

@@ -12,7 +12,7 @@ type Beginner interface {
 	Begin(ctx context.Context, split connectors.Split) (offset int64, moves bool, err error)
 }
 
-// Forgetter is a connectors.Resumer whose splits can be gone for good, as deleted files are.
+// Forgetter is a Resumer whose splits can be gone for good, as deleted files are.
 type Forgetter interface {
 	// Gone returns committed splits that the last call of Splits has not listed and that need no record any longer. summary
 	// is one position for them and for all that were forgotten before, which Resume and a connectors.Replayer get back.

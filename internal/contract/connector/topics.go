@@ -7,7 +7,7 @@ import (
 
 // LogTopics returns the topics that a source reads from the pipeline's log. It is the zero value for any other source.
 func LogTopics(p *connectors.SourcePlan) topicname.Selection {
-	return topicname.Selection(connectors.LogTopic(p))
+	return topicname.Selection(LogTopic(p))
 }
 
 // SelectingSource is a connectors.Source whose patterns match more topics than the pipeline may read, such as the topics

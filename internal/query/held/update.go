@@ -13,13 +13,14 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/connectorenv"
 	"github.com/millrace/millrace/internal/kafka/client"
 )
 
 var errGap = errors.New("compaction has removed records that were not read yet")
 
 // loadedParts are the parts of records that an update reads. The time is among them so that a record without one fails.
-var loadedParts = connectors.RecordParts{keyPart, timePart}
+var loadedParts = connectorenv.RecordParts{keyPart, timePart}
 
 // An update applies the new records of all partitions. Each has a goroutine, since they share their fetches.
 // A source has one end for each partition, so each run of offsets between skipped blocks takes another.

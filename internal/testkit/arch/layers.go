@@ -290,7 +290,7 @@ var Importers = map[string][]string{
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/internal/kafka/client": {
 		"internal/query/ask", "internal/query/held", "internal/query/infer",
-		"cli/...", "internal/console/...", "internal/registry/...", "connectors/...", "internal/schemas/registryclient", "internal/kafka/logview", "internal/kafka/newtopic", "internal/run/launch", "internal/run/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
+		"cli/...", "internal/console/...", "internal/registry/...", "connectors/...", "internal/contract/connector", "internal/schemas/registryclient", "internal/kafka/logview", "internal/kafka/newtopic", "internal/run/launch", "internal/run/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/migrate", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/query/outputs",
 		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/kafka/logrange", "internal/kafka/restoredtopic", "internal/testkit/sinktest", "internal/testkit/producertest",

@@ -111,7 +111,7 @@ func (r *Run) New() connectors.Source {
 		r.T.Fatal(err)
 	}
 	for split, marks := range r.marks {
-		source.(connectors.Marker).ResumeMarks(split, maps.Clone(marks))
+		source.(connector.Marker).ResumeMarks(split, maps.Clone(marks))
 	}
 	return source
 }

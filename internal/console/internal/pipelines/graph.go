@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/console/internal/api"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/run/pipeview"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -125,7 +125,7 @@ func (r *run) describeGraph() Graph {
 func topicOf(n *dsl.Node) string {
 	switch {
 	case n.Kind == dsl.Source:
-		return connectors.LogTopic(n.Source)
+		return connector.LogTopic(n.Source)
 	case n.Kind != dsl.Sink:
 		return ""
 	case n.Sink.TopicPrefix != "":

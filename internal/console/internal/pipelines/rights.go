@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/console/internal/api"
 	"github.com/millrace/millrace/internal/contract/connector"
@@ -75,7 +74,7 @@ func guardingTopics(g *dsl.Graph) []string {
 	var topics []string
 	for _, n := range g.Nodes {
 		switch {
-		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
+		case n.Kind == dsl.Source && connector.LogTopic(n.Source) != "":
 			selected := connector.LogTopics(n.Source)
 			topics = append(topics, selected.Names()...)
 			if selected.HasPatterns() {
