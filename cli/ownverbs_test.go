@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -68,23 +68,24 @@ sinks:
 	}
 }
 
-func TestNewBuiltInsAreFallbacks(t *testing.T) {
-	check := func(kind, name string, fallback bool, released ...string) {
-		if fallback == slices.Contains(released, name) {
-			t.Errorf("%s %s: Fallback is %v; set it for all that came after the releases", kind, name, fallback)
-		}
+// givesWay checks that a program can take the name of each built-in that is not reserved.
+func givesWay[Spec any](t *testing.T, kind naming.Kind, name string, builtin *Spec) {
+	if naming.Add(map[string]*Spec{name: builtin}, kind, name, new(Spec)) == naming.Reserved(kind, name) {
+		t.Errorf("%s %s does not give way to a program's; register it with naming.Builtin", kind, name)
 	}
+}
+
+func TestBuiltInsGiveWay(t *testing.T) {
 	for _, s := range connectors.Default.Sources() {
-		check("source", s.Name, s.Fallback, "file", "generate", "topic")
+		givesWay(t, naming.Source, s.Name, s)
 	}
 	for _, s := range connectors.Default.Sinks() {
-		check("sink", s.Name, s.Fallback, "file", "stdout", "topic")
+		givesWay(t, naming.Sink, s.Name, s)
 	}
 	for _, f := range codec.List() {
-		check("format", f.Name, f.Fallback, "csv", "debezium", "json", "jsonl", "lines")
+		givesWay(t, naming.Format, f.Name, f)
 	}
 	for _, s := range operators.Default.List() {
-		check("operator", s.Name, s.Fallback,
-			"aggregate", "dedup", "drop", "filter", "gather", "join", "map", "rename", "set", "split", "table", "top", "unnest")
+		givesWay(t, naming.Operator, s.Name, s)
 	}
 }

@@ -68,8 +68,6 @@ type SourceSpec struct {
 	Plan func(SourceInput) (*SourcePlan, error)
 	// Describer, if set, lets `millrace create` write the source's declaration.
 	Describer *Describer
-	// Fallback lets a program's own source of the same name replace this one.
-	Fallback bool
 }
 
 // Part is a piece of record metadata, such as the key.
@@ -350,11 +348,10 @@ type SinkSpec struct {
 	Summary string
 	Doc     string
 	Fields  []spec.Field
-	// Formats, FormatKinds, Default and Fallback are as in SourceSpec.
+	// Formats, FormatKinds and Default are as in SourceSpec.
 	Formats     []string
 	FormatKinds codec.Kind
 	Default     string
-	Fallback    bool
 	Example     string
 	// Tables is set if the sink applies upserts and deletes (rows with Batch.Back). Other sinks
 	// receive table changes with a leading column `change`: ChangeSet or ChangeDelete.

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/contract/fallback"
+	"github.com/millrace/millrace/internal/contract/naming"
 )
 
 // Registry is a set of connectors by verb. The zero value is empty and ready.
@@ -21,8 +21,8 @@ type Registry struct {
 // Default is the registry that RegisterSource and RegisterSink fill.
 var Default = &Registry{}
 
-// RegisterSource adds a source to Default. It panics on a nil Plan, or a name that is empty or taken
-// by a source that is no Fallback.
+// RegisterSource adds a source to Default. It panics on a nil Plan, or a name that is empty, reserved for
+// a built-in, or taken by another source of the program.
 func RegisterSource(s *SourceSpec) {
 	if err := Default.AddSource(s); err != nil {
 		panic(err)
@@ -43,7 +43,7 @@ func (r *Registry) AddSource(s *SourceSpec) error {
 	if r.sources == nil {
 		r.sources = map[string]*SourceSpec{}
 	}
-	return add(r.sources, s.Name, s, s.Plan != nil, func(s *SourceSpec) bool { return s.Fallback })
+	return add(r.sources, naming.Source, s.Name, s, s.Plan != nil)
 }
 
 // AddSink adds a sink.
@@ -53,14 +53,14 @@ func (r *Registry) AddSink(s *SinkSpec) error {
 	if r.sinks == nil {
 		r.sinks = map[string]*SinkSpec{}
 	}
-	return add(r.sinks, s.Name, s, s.Plan != nil, func(s *SinkSpec) bool { return s.Fallback })
+	return add(r.sinks, naming.Sink, s.Name, s, s.Plan != nil)
 }
 
-func add[T any](to map[string]*T, name string, s *T, planned bool, isFallback func(*T) bool) error {
+func add[T any](to map[string]*T, kind naming.Kind, name string, s *T, planned bool) error {
 	if name == "" || !planned {
 		return fmt.Errorf("connectors: a spec needs a Name and a Plan (name %q)", name)
 	}
-	if !fallback.Add(to, name, s, isFallback) {
+	if !naming.Add(to, kind, name, s) {
 		return fmt.Errorf("connectors: %q is registered twice", name)
 	}
 	return nil

@@ -47,8 +47,6 @@ type Spec struct {
 	Tables bool
 	// Hidden keeps the verb out of lists, suggestions and the reference. A file can still use it.
 	Hidden bool
-	// Fallback lets a program's own operator of the same name replace this one.
-	Fallback bool
 
 	// Plan validates the configuration against the input schemas. It must have no side effects.
 	// Return errors as *spec.Error or spec.Errors, so that they carry a position.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/contract/fallback"
+	"github.com/millrace/millrace/internal/contract/naming"
 )
 
 // Registry is a set of operators by name. The zero value is empty and ready to use, so
@@ -39,7 +39,7 @@ func (r *Registry) Add(s *Spec) error {
 	if r.byName == nil {
 		r.byName = map[string]*Spec{}
 	}
-	if !fallback.Add(r.byName, s.Name, s, func(s *Spec) bool { return s.Fallback }) {
+	if !naming.Add(r.byName, naming.Operator, s.Name, s) {
 		return fmt.Errorf("operators: %q is registered twice", s.Name)
 	}
 	return nil

@@ -16,11 +16,12 @@ import (
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/internal/contract/batching"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(sinkSpec) }
+func init() { connectors.RegisterSink(naming.Builtin(sinkSpec)) }
 
 // The values of the option guarantee.
 const (
@@ -52,10 +53,9 @@ var sinkSpec = &connectors.SinkSpec{
 		{Name: "timeout", Type: spec.Duration, Default: "2m", Min: "100ms", Max: "1h", Doc: "how long a request may take before it is repeated"},
 		netconf.TLSField,
 	}, copysink.Fields(), batching.Fields("an insert", "100000", "32MiB", "1s")),
-	Tables:   true,
-	Fallback: true,
-	Example:  `minutes: {from: per_minute, clickhouse: {url: "${CH_URL:http://127.0.0.1:8123}", table: minutes, create: true}}`,
-	Plan:     plan,
+	Tables:  true,
+	Example: `minutes: {from: per_minute, clickhouse: {url: "${CH_URL:http://127.0.0.1:8123}", table: minutes, create: true}}`,
+	Plan:    plan,
 }
 
 // target is a sink's table, and what is written to it.

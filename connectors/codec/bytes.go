@@ -1,16 +1,16 @@
 package codec
 
 import (
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 func init() {
-	Register(&Format{
-		Name:     "bytes",
-		Kinds:    Messages,
-		Fallback: true,
-		Summary:  "The value of a record or message as it is.",
+	Register(naming.Builtin(&Format{
+		Name:    "bytes",
+		Kinds:   Messages,
+		Summary: "The value of a record or message as it is.",
 		Doc: "The one column is `value: bytes`, unless `schema` gives it another name. If that declares it as `bytes|null`, a topic's tombstone is a row with a null. " +
 			"A sink writes one column of type bytes or string; a topic also takes those that `key` and `headers` read. A null is a tombstone in a topic, and elsewhere an empty message.",
 		Schema: bytesSchema,
@@ -24,7 +24,7 @@ func init() {
 			return newBytesEncoder(schema, nil, cfg)
 		},
 		NewRecordEncoder: newBytesEncoder,
-	})
+	}))
 }
 
 func bytesSchema(declared *columnar.Schema, _ spec.Config) (*columnar.Schema, error) {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/contract/fallback"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -23,8 +23,6 @@ type Format struct {
 	Fields  []spec.Field // options under `format: {json: {…}}`
 	// Kinds lists where connectors accept the format without naming it.
 	Kinds Kind
-	// Fallback lets a program's own format of the same name replace this one.
-	Fallback bool
 
 	// Schema returns the row schema, given the declared one (nil if none). Errors are *spec.Error.
 	Schema func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error)
@@ -163,14 +161,14 @@ var registry struct {
 	formats map[string]*Format
 }
 
-// Register adds a format. It panics if the name is empty, or taken by a format that is no Fallback.
+// Register adds a format. It panics if the name is empty, reserved for a built-in, or taken by another format of the program.
 func Register(f *Format) {
 	registry.Lock()
 	defer registry.Unlock()
 	if registry.formats == nil {
 		registry.formats = map[string]*Format{}
 	}
-	if f.Name == "" || !fallback.Add(registry.formats, f.Name, f, func(f *Format) bool { return f.Fallback }) {
+	if f.Name == "" || !naming.Add(registry.formats, naming.Format, f.Name, f) {
 		panic(fmt.Sprintf("codec: format %q is registered twice or has no name", f.Name))
 	}
 }

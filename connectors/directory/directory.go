@@ -12,10 +12,11 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(SinkSpec) }
+func init() { connectors.RegisterSink(naming.Builtin(SinkSpec)) }
 
 //go:embed sink.md
 var sinkDoc string
@@ -30,7 +31,6 @@ var SinkSpec = &connectors.SinkSpec{
 	}, lake.SinkFields...),
 	FormatKinds: lake.SinkFormats,
 	Default:     "parquet",
-	Fallback:    true,
 	Example:     "kept: {from: totals, directory: {path: totals, roll: {every: 1m}}, format: parquet}",
 	Plan:        plan,
 }

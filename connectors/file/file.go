@@ -11,14 +11,15 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 func init() {
-	connectors.RegisterSource(SourceSpec)
-	connectors.RegisterSink(SinkSpec)
+	connectors.RegisterSource(naming.Builtin(SourceSpec))
+	connectors.RegisterSink(naming.Builtin(SinkSpec))
 }
 
 // formats lists the line-oriented formats.

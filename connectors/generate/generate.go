@@ -16,11 +16,12 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSource(Spec) }
+func init() { connectors.RegisterSource(naming.Builtin(Spec)) }
 
 //go:embed source.md
 var sourceDoc string

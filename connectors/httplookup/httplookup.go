@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/internal/urltemplate"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/internal/net/renew"
 	"github.com/millrace/millrace/internal/program/lookup"
@@ -17,7 +18,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(verb) }
+func init() { operators.Register(naming.Builtin(verb)) }
 
 //go:embed lookup.md
 var doc string
@@ -42,9 +43,8 @@ var verb = &operators.Spec{
     url: "${CRM_URL:http://127.0.0.1:9000}/ads/{ad}"
     schema: {owner: string, plan: string}
 `,
-	Tables:   true,
-	Fallback: true,
-	Plan:     plan,
+	Tables: true,
+	Plan:   plan,
 }
 
 // endpoint is the service, as the keys describe it.

@@ -5,12 +5,15 @@
 // polled table, which each poll reads whole.
 package httpsource
 
-import "github.com/millrace/millrace/connectors"
+import (
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/naming"
+)
 
 func init() {
-	connectors.RegisterSource(serverSpec)
-	connectors.RegisterSource(sseSpec)
-	connectors.RegisterSource(pollSpec)
+	connectors.RegisterSource(naming.Builtin(serverSpec))
+	connectors.RegisterSource(naming.Builtin(sseSpec))
+	connectors.RegisterSource(naming.Builtin(pollSpec))
 }
 
 // maxMessageBytes limits a request and an event, which must fit one batch of the intake.

@@ -53,8 +53,7 @@ var pollSpec = &connectors.SourceSpec{
   http_poll: {url: "http://127.0.0.1:8080/rates", every: 1m, rows: data.items}
   schema: {code: string, rate: float64}
   table: code`,
-	Plan:     planPoll,
-	Fallback: true,
+	Plan: planPoll,
 }
 
 // poller is a validated http_poll source.

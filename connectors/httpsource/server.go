@@ -61,8 +61,7 @@ var serverSpec = &connectors.SourceSpec{
 	Example: `hooks:
   http_server: {listen: "127.0.0.1:8080", path: /events}
   schema: {id: string, amount: int64}`,
-	Plan:     planServer,
-	Fallback: true,
+	Plan: planServer,
 }
 
 // server is a validated http_server source.

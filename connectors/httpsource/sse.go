@@ -59,8 +59,7 @@ var sseSpec = &connectors.SourceSpec{
 	Example: `edits:
   sse: http://127.0.0.1:8080/stream
   schema: {title: string}`,
-	Plan:     planSSE,
-	Fallback: true,
+	Plan: planSSE,
 }
 
 // feed is a validated sse source.

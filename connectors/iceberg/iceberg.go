@@ -19,11 +19,12 @@ import (
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(sinkSpec) }
+func init() { connectors.RegisterSink(naming.Builtin(sinkSpec)) }
 
 // What the sink does with its rows. The last two are the values of the option `mode`.
 const (
@@ -59,10 +60,9 @@ var sinkSpec = &connectors.SinkSpec{
 		lake.RollField("when the rows that wait are committed, as one snapshot"),
 		connectors.MaxBacklogField,
 	}, copysink.Fields(), storeFields()),
-	Tables:   true,
-	Fallback: true,
-	Example:  `minutes: {from: per_minute, iceberg: {catalog: "${CATALOG_URL:http://127.0.0.1:8181}", table: ads.minutes, create: true}}`,
-	Plan:     plan,
+	Tables:  true,
+	Example: `minutes: {from: per_minute, iceberg: {catalog: "${CATALOG_URL:http://127.0.0.1:8181}", table: ads.minutes, create: true}}`,
+	Plan:    plan,
 }
 
 func storeFields() []spec.Field {

@@ -16,12 +16,13 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSource(sourceSpec) }
+func init() { connectors.RegisterSource(naming.Builtin(sourceSpec)) }
 
 var topicPart = []byte("topic")
 
@@ -48,8 +49,7 @@ var sourceSpec = &connectors.SourceSpec{
   mqtt: {url: "mqtt://127.0.0.1:1883", topics: [sensors/+/temp]}
   schema: {value: float64}
   record: {device: 'split(topic, "/")[1]'}`,
-	Plan:     plan,
-	Fallback: true,
+	Plan: plan,
 }
 
 // source is a validated mqtt source.

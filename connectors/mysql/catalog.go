@@ -23,7 +23,7 @@ var hiddenCodes = []int{1044, 1142, 1143}
 
 // catalog holds descriptions of tables, each of which takes several queries.
 type catalog struct {
-	naming
+	nameRules
 	entries map[mysqlconn.Name]entry // by folded name
 }
 
@@ -33,13 +33,13 @@ type entry struct {
 }
 
 func newCatalog(conn *mysqlconn.Conn) *catalog {
-	return &catalog{naming{conn.FoldsNames}, map[mysqlconn.Name]entry{}}
+	return &catalog{nameRules{conn.FoldsNames}, map[mysqlconn.Name]entry{}}
 }
 
-// naming is how a server compares the names of tables.
-type naming struct{ foldsNames bool }
+// nameRules is how a server compares the names of tables.
+type nameRules struct{ foldsNames bool }
 
-func (c naming) fold(n mysqlconn.Name) mysqlconn.Name {
+func (c nameRules) fold(n mysqlconn.Name) mysqlconn.Name {
 	if c.foldsNames {
 		return mysqlconn.Name{Database: strings.ToLower(n.Database), Table: strings.ToLower(n.Table)}
 	}

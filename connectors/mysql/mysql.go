@@ -6,11 +6,12 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/db/mysqlconn"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSource(sourceSpec) }
+func init() { connectors.RegisterSource(naming.Builtin(sourceSpec)) }
 
 // asNull is a value of the option zero_dates.
 const asNull = "as_null"
@@ -40,7 +41,6 @@ var sourceSpec = &connectors.SourceSpec{
   table: {key: id}`,
 	Plan:      planSource,
 	Describer: &connectors.Describer{Schemes: []string{"mysql", "mariadb"}, Describe: describe},
-	Fallback:  true,
 }
 
 // config is a validated source.

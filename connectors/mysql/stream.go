@@ -15,7 +15,7 @@ import (
 type stream struct {
 	*session
 	events *binlog.Stream
-	naming
+	nameRules
 	routes   []*route
 	byTable  map[mysqlconn.Name][]*member
 	byParent map[mysqlconn.Name][]*route
@@ -52,7 +52,7 @@ func (s *session) readStream(ctx context.Context) error {
 	if err := cmp.Or(s.verifyServer(ctx, conn), s.verify(ctx, conn)); err != nil { // the url may lead to another server by now
 		return err
 	}
-	st := &stream{session: s, naming: naming{conn.FoldsNames}, cursor: s.readByAll().Clone(), wholeAt: s.reach(), loadedAt: s.server.Load().Executed}
+	st := &stream{session: s, nameRules: nameRules{conn.FoldsNames}, cursor: s.readByAll().Clone(), wholeAt: s.reach(), loadedAt: s.server.Load().Executed}
 	for _, m := range s.members {
 		switch {
 		case m.copied != nil, !m.missesCascades(m.facts.server):

@@ -12,24 +12,24 @@ import (
 	"github.com/millrace/millrace/connectors/internal/copysink"
 	"github.com/millrace/millrace/connectors/internal/sqlcopy"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/db/mysqlconn"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(sinkSpec) }
+func init() { connectors.RegisterSink(naming.Builtin(sinkSpec)) }
 
 //go:embed sink.md
 var sinkDoc string
 
 var sinkSpec = &connectors.SinkSpec{
-	Name:     "mysql",
-	Summary:  "Appends, upserts and deletes rows in a MySQL or MariaDB table, exactly once.",
-	Doc:      sinkDoc,
-	Fields:   sqlcopy.Fields(slices.Concat(mysqlconn.Fields(sqlsink.Fields("foreign keys", "`DATETIME` and `DATE`")...), sqlsink.BatchFields())),
-	Tables:   true,
-	Fallback: true,
-	Example:  `minutes: {from: per_minute, mysql: {url: "${MYSQL_URL:mysql://millrace@localhost/ads}", table: minutes, create: true}}`,
-	Plan:     plan,
+	Name:    "mysql",
+	Summary: "Appends, upserts and deletes rows in a MySQL or MariaDB table, exactly once.",
+	Doc:     sinkDoc,
+	Fields:  sqlcopy.Fields(slices.Concat(mysqlconn.Fields(sqlsink.Fields("foreign keys", "`DATETIME` and `DATE`")...), sqlsink.BatchFields())),
+	Tables:  true,
+	Example: `minutes: {from: per_minute, mysql: {url: "${MYSQL_URL:mysql://millrace@localhost/ads}", table: minutes, create: true}}`,
+	Plan:    plan,
 }
 
 // target is a sink's table, and what is written to it. It implements sqlsink.Database.

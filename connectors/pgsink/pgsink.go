@@ -13,23 +13,23 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/connectors/internal/sqlcopy"
 	"github.com/millrace/millrace/connectors/internal/sqlsink"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(sinkSpec) }
+func init() { connectors.RegisterSink(naming.Builtin(sinkSpec)) }
 
 //go:embed sink.md
 var sinkDoc string
 
 var sinkSpec = &connectors.SinkSpec{
-	Name:     "postgres",
-	Summary:  "Appends, upserts and deletes rows in a PostgreSQL table, exactly once.",
-	Doc:      sinkDoc,
-	Fields:   sqlcopy.Fields(slices.Concat(pg.Fields(sqlsink.Fields("foreign keys and ordinary triggers", "`timestamp` and `date`")...), []spec.Field{nulField}, sqlsink.BatchFields())),
-	Tables:   true,
-	Fallback: true,
-	Example:  `minutes: {from: per_minute, postgres: {url: "${PG_URL:postgres://localhost/ads}", table: minutes, create: true}}`,
-	Plan:     plan,
+	Name:    "postgres",
+	Summary: "Appends, upserts and deletes rows in a PostgreSQL table, exactly once.",
+	Doc:     sinkDoc,
+	Fields:  sqlcopy.Fields(slices.Concat(pg.Fields(sqlsink.Fields("foreign keys and ordinary triggers", "`timestamp` and `date`")...), []spec.Field{nulField}, sqlsink.BatchFields())),
+	Tables:  true,
+	Example: `minutes: {from: per_minute, postgres: {url: "${PG_URL:postgres://localhost/ads}", table: minutes, create: true}}`,
+	Plan:    plan,
 }
 
 // target is a sink's table, and what is written to it.

@@ -10,10 +10,11 @@ import (
 	"github.com/millrace/millrace/connectors/internal/capture"
 	"github.com/millrace/millrace/connectors/internal/copysource"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSource(sourceSpec) }
+func init() { connectors.RegisterSource(naming.Builtin(sourceSpec)) }
 
 //go:embed source.md
 var sourceDoc string
@@ -37,7 +38,6 @@ var sourceSpec = &connectors.SourceSpec{
   table: {key: id}`,
 	Plan:      planSource,
 	Describer: &connectors.Describer{Schemes: []string{"postgres", "postgresql"}, Describe: describe},
-	Fallback:  true,
 }
 
 // config is a validated source.

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/s3conf"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/storage/objectstore"
 	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/operators/columnar"
@@ -22,8 +23,8 @@ import (
 )
 
 func init() {
-	connectors.RegisterSource(SourceSpec)
-	connectors.RegisterSink(SinkSpec)
+	connectors.RegisterSource(naming.Builtin(SourceSpec))
+	connectors.RegisterSink(naming.Builtin(SinkSpec))
 }
 
 //go:embed source.md
@@ -54,7 +55,6 @@ var SourceSpec = &connectors.SourceSpec{
 	Example:   `history: {s3: "s3://lake/clicks/**.parquet", format: parquet, schema: {ad: string, at: timestamp}}`,
 	Plan:      planSource,
 	Describer: &connectors.Describer{Schemes: objectstore.Schemes, Describe: describe},
-	Fallback:  true,
 }
 
 //go:embed sink.md
@@ -72,7 +72,6 @@ var SinkSpec = &connectors.SinkSpec{
 	Default:     "parquet",
 	Example:     `lake: {from: totals, s3: {url: "s3://lake/totals/", roll: {every: 1m}}, format: parquet}`,
 	Plan:        planSink,
-	Fallback:    true,
 }
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {

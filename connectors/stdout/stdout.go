@@ -9,12 +9,13 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/text/style"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(Spec) }
+func init() { connectors.RegisterSink(naming.Builtin(Spec)) }
 
 //go:embed sink.md
 var sinkDoc string

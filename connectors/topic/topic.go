@@ -14,14 +14,15 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/topicname"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 func init() {
-	connectors.RegisterSource(SourceSpec)
-	connectors.RegisterSink(SinkSpec)
+	connectors.RegisterSource(naming.Builtin(SourceSpec))
+	connectors.RegisterSink(naming.Builtin(SinkSpec))
 }
 
 // Origin names a topic as the SourcePlan.Origin of a source.

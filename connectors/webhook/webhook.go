@@ -14,11 +14,12 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/contract/batching"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/net/netconf"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(sinkSpec) }
+func init() { connectors.RegisterSink(naming.Builtin(sinkSpec)) }
 
 // maxRequests is the number of requests after which a worker must show that it was not replaced.
 const maxRequests = 100
@@ -40,7 +41,6 @@ var sinkSpec = &connectors.SinkSpec{
 	}, batching.Fields("a request", "1", "1MiB", "0s")),
 	FormatKinds: codec.Text,
 	Default:     "json",
-	Fallback:    true,
 	Example:     `alerts: {from: per_minute, http: {url: "${HOOK_URL:http://127.0.0.1:9000/alerts}"}, key: ad}`,
 	Plan:        plan,
 }

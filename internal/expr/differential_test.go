@@ -7,6 +7,7 @@ import (
 
 	"github.com/expr-lang/expr"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -52,7 +53,7 @@ func TestColumnsEqualRows(t *testing.T) {
 		}
 	}
 	for name, b := range builtins {
-		if b.Category != "arrays" && name != "now" && !isFallback(name) && !used[name] {
+		if b.Category != "arrays" && name != "now" && naming.Reserved(naming.Function, name) && !used[name] {
 			t.Errorf("no random expression used %s", name)
 		}
 	}

@@ -33,7 +33,7 @@
 //   - Evaluation and its memory: eval.go, node.go, value.go, vec.go, scratch.go, slab.go, output.go, repeats.go.
 //   - Nodes for operators, columns and constants: arith_*.go, compare*.go, logic.go, choice.go, concat.go, nulls.go,
 //     set.go, let.go, column.go, constant.go.
-//   - Declaring and calling functions: builtin.go, fallback.go, apply*.go, rowcall*.go, shortcut.go.
+//   - Declaring and calling functions: builtin.go, apply*.go, rowcall*.go, shortcut.go.
 //   - Built-in functions, and their helpers for times and decimals: fn_*.go, calendar.go, zone.go, yearless.go,
 //     decimal.go.
 //   - Registered Go functions: own*.go.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/internal/contract/funcnames"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/program/gocall"
 )
 
@@ -48,7 +49,7 @@ func Register(name, doc string, fn any) error {
 	if tree, err := own.parseWith(name+"()", name); err != nil || !isCallOf(tree.Node, name) {
 		return errors.New("an expression cannot call that name; use letters, digits and underscores, and no keyword")
 	}
-	if !isFallback(name) {
+	if naming.Reserved(naming.Function, name) {
 		return errors.New("the name is that of a built-in function; choose another")
 	}
 	f, err := inspect(reflect.ValueOf(fn))

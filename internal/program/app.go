@@ -7,12 +7,13 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 func init() {
-	connectors.RegisterSource(appSource)
-	connectors.RegisterSink(appSink)
+	connectors.RegisterSource(naming.Builtin(appSource))
+	connectors.RegisterSink(naming.Builtin(appSink))
 }
 
 const appVerb = "app"
@@ -30,13 +31,12 @@ var (
 )
 
 var appSource = &connectors.SourceSpec{
-	Name:     appVerb,
-	Summary:  "Takes rows from the Go program that embeds the pipeline.",
-	Doc:      sourceDoc,
-	Fields:   connectors.IntakeFields,
-	Record:   []connectors.Part{topic.ReceivedPart},
-	Fallback: true,
-	Example:  "orders: {app: {}, schema: {shop: string, cents: int64}}",
+	Name:    appVerb,
+	Summary: "Takes rows from the Go program that embeds the pipeline.",
+	Doc:     sourceDoc,
+	Fields:  connectors.IntakeFields,
+	Record:  []connectors.Part{topic.ReceivedPart},
+	Example: "orders: {app: {}, schema: {shop: string, cents: int64}}",
 	Plan: func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		if in.Schema == nil {
 			e := spec.Errorf(in.Config.Pos, "schema-missing", "app needs a schema")
@@ -48,13 +48,12 @@ var appSource = &connectors.SourceSpec{
 }
 
 var appSink = &connectors.SinkSpec{
-	Name:     appVerb,
-	Summary:  "Hands committed rows to the Go program that embeds the pipeline.",
-	Doc:      sinkDoc,
-	Fields:   []spec.Field{connectors.MaxBacklogField},
-	Tables:   true,
-	Fallback: true,
-	Example:  "results: {from: per_minute, app: {}}",
+	Name:    appVerb,
+	Summary: "Hands committed rows to the Go program that embeds the pipeline.",
+	Doc:     sinkDoc,
+	Fields:  []spec.Field{connectors.MaxBacklogField},
+	Tables:  true,
+	Example: "results: {from: per_minute, app: {}}",
 	Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		return &connectors.SinkPlan{Guarantee: connectors.AtLeastOnce, Outbox: &connectors.OutboxPlan{
 			MaxBytes: deliveryBytes, MaxBacklog: in.Config.Get(connectors.MaxBacklogField.Name).Int, New: newSubscriber,

@@ -5,11 +5,12 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/fit"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { codec.Register(Format) }
+func init() { codec.Register(naming.Builtin(Format)) }
 
 //go:embed parquet.md
 var doc string
@@ -28,7 +29,6 @@ var Format = &codec.Format{
 	Doc:       doc,
 	Fields:    []spec.Field{zoneField, fit.TimeFormat, compressionField},
 	Kinds:     codec.Container,
-	Fallback:  true,
 	Magic:     magic,
 	Extension: ".parquet",
 	Schema: func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {

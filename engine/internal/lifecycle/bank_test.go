@@ -22,7 +22,7 @@ import (
 
 func init() {
 	connectors.RegisterSource(&connectors.SourceSpec{
-		Name: "bank", Fallback: true, Plan: planBankSource,
+		Name: "bank", Plan: planBankSource,
 		Fields: []spec.Field{{Name: "table", Type: spec.String, Primary: true}, {Name: "address", Type: spec.String}},
 	})
 }

@@ -22,7 +22,7 @@ const unfit = -777
 
 func init() {
 	connectors.RegisterSink(&connectors.SinkSpec{
-		Name: "bank", Tables: true, Fallback: true, Fields: []spec.Field{{Name: "backlog", Type: spec.Int}},
+		Name: "bank", Tables: true, Fields: []spec.Field{{Name: "backlog", Type: spec.Int}},
 		Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			p := &connectors.OutboxPlan{Atomic: true, Extendable: in.Table, MaxRows: 5, MaxBacklog: in.Config.Get("backlog").Int}
 			p.New = func(env connectors.Env) (connectors.OutboxSink, error) { return bankSink{bankOf(env), in}, nil }

@@ -25,7 +25,7 @@ import (
 
 func init() {
 	connectors.RegisterSource(&connectors.SourceSpec{
-		Name: "journal", Fallback: true, Fields: []spec.Field{{Name: "path", Type: spec.String, Primary: true}},
+		Name: "journal", Fields: []spec.Field{{Name: "path", Type: spec.String, Primary: true}},
 		Plan: func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			return &connectors.SourcePlan{Schema: in.Schema, Changes: true, New: func(env connectors.Env, _ []string) (connectors.Source, error) {
 				return &journal{source: env.Node, path: filepath.Join(env.Dir, in.Config.Get("path").Text), schema: in.Schema}, nil

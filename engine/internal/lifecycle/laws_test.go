@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 
@@ -44,7 +45,7 @@ func playSeeds(t *testing.T, draw func(seed uint64) scenario, seeds int) {
 func TestEveryVerbIsDrawn(t *testing.T) {
 	var missing []string
 	for _, spec := range connectors.Default.Sources() {
-		if !spec.Fallback { // the others need a server
+		if naming.Reserved(naming.Source, spec.Name) { // the others need a server
 			missing = append(missing, "source "+spec.Name)
 		}
 	}
@@ -52,7 +53,7 @@ func TestEveryVerbIsDrawn(t *testing.T) {
 		missing = append(missing, "operator "+spec.Name)
 	}
 	for _, spec := range connectors.Default.Sinks() {
-		if !spec.Fallback {
+		if naming.Reserved(naming.Sink, spec.Name) {
 			missing = append(missing, "sink "+spec.Name)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 var collectDistinctFunction = &Function{
 	Name:       "collect_distinct",
 	Doc:        "a list of the distinct non-null values in ascending order, with the limit of `collect`",
-	Fallback:   true,
 	plan:       func(arg columnar.Type) (*Plan, error) { return planCollectDistinct(arg, false) },
 	planObject: func(box columnar.Type) (*Plan, error) { return planCollectDistinct(box, true) },
 }

@@ -18,8 +18,7 @@ var exactPercentileFunction = &Function{
 	Name: "exact_percentile",
 	Doc: "like `percentile`, but always exact, as SQL's `percentile_cont`. It keeps every value. Without a window these can exceed memory;" +
 		" in a window, or with `last: unlimited`, each epoch that adds to a key's values stores them all again, and more than 2 million send the result to the `errors` side output",
-	Fallback: true,
-	planAt:   planExactPercentile,
+	planAt: planExactPercentile,
 }
 
 // PercentileDisc is the percentile that is one of the values.
@@ -27,8 +26,7 @@ var PercentileDisc = &Function{
 	Name: "percentile_disc",
 	Doc: "the first number, time or date at or after a fraction of the sorted values, as in SQL; a negative fraction counts from the largest." +
 		" It has the state and the limits of `exact_percentile`",
-	Fallback: true,
-	planAt:   planPercentileDisc,
+	planAt: planPercentileDisc,
 }
 
 func planExactPercentile(arg columnar.Type, percent float64) (*Plan, error) {

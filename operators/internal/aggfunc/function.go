@@ -13,8 +13,6 @@ import (
 type Function struct {
 	Name string
 	Doc  string // empty if another function's Doc covers it
-	// Fallback lets a program's own function of the same name replace this one.
-	Fallback bool
 	// plan specializes the function for an argument type; Invalid means no argument. Errors are
 	// shown to the user and do not repeat the call.
 	plan func(arg columnar.Type) (*Plan, error)

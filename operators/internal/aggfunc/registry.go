@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/millrace/millrace/internal/contract/fallback"
 	"github.com/millrace/millrace/internal/contract/funcnames"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Builtins lists Millrace's own functions in documentation order. A new one sets Fallback.
+// Builtins lists Millrace's own functions in documentation order.
 var Builtins = []*Function{Count, Sum, minFunction, maxFunction, avgFunction, CountDistinct,
 	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, Collect,
 	collectDistinctFunction, medianFunction, Percentile, p50Function, p75Function, p90Function, p95Function, p99Function,
@@ -28,16 +28,16 @@ var Registered = func() {}
 
 func init() {
 	for _, f := range Builtins {
-		if err := Register(f); err != nil {
+		if err := Register(naming.Builtin(f)); err != nil {
 			panic(err)
 		}
 	}
 }
 
-// Register adds a function. It replaces a fallback of the same name, and fails for any other.
+// Register adds a function. It replaces a built-in of the same name, unless that name is reserved.
 func Register(f *Function) error {
 	registry.Lock()
-	added := fallback.Add(registry.byName, f.Name, f, func(f *Function) bool { return f.Fallback })
+	added := naming.Add(registry.byName, naming.Aggregate, f.Name, f)
 	holder := registry.byName[f.Name]
 	registry.Unlock()
 	switch {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/schemas/schemafile"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -77,7 +78,7 @@ func (l *Language) Format() *codec.Format {
 		return slices.ContainsFunc(l.Fields, func(own spec.Field) bool { return own.Name == f.Name })
 	})
 	return &codec.Format{
-		Name: l.Name, Summary: l.Summary, Doc: l.Doc, Kinds: codec.Messages, Fallback: true,
+		Name: l.Name, Summary: l.Summary, Doc: l.Doc, Kinds: codec.Messages,
 		Fields: slices.Concat(shared, l.Fields),
 		Schema: l.needSchema, NewDecoder: l.newDecoder, NewEncoder: l.newEncoder,
 	}
@@ -85,7 +86,7 @@ func (l *Language) Format() *codec.Format {
 
 // Register registers the language and its format f.
 func (l *Language) Register(f *codec.Format) {
-	codec.Register(f)
+	codec.Register(naming.Builtin(f))
 	codec.RegisterLanguage(&codec.Language{Type: l.Type, Format: l.Name, NewTranslator: l.NewTranslator, NewConverter: l.NewConverter})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -15,7 +16,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(aggregateSpec) }
+func init() { operators.Register(naming.Builtin(aggregateSpec)) }
 
 // Columns that a window adds.
 const (

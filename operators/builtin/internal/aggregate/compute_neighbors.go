@@ -2,10 +2,12 @@ package aggregate
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
@@ -28,7 +30,7 @@ const maxDistance = 1000
 // function finds a function of `compute` by name. A function that the user's program registers takes precedence.
 func function(name string) (*aggfunc.Function, bool) {
 	f, ok := aggfunc.Lookup(name)
-	if (!ok || f.Fallback) && isOwnScalar(name) { // a program's function wins over a newer aggregate
+	if isOwnScalar(name) && (!ok || slices.Contains(aggfunc.Builtins, f) && !naming.Reserved(naming.Aggregate, name)) {
 		return nil, false
 	}
 	if ok {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -15,7 +16,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-func init() { operators.Register(overSpec) }
+func init() { operators.Register(naming.Builtin(overSpec)) }
 
 const overVersion = 1
 
@@ -23,11 +24,10 @@ const overVersion = 1
 var overDoc string
 
 var overSpec = &operators.Spec{
-	Name:     "over",
-	Summary:  "Adds to each row values from the other rows of its key, as SQL's window functions do, and gives a table.",
-	Doc:      overDoc,
-	Tables:   true,
-	Fallback: true,
+	Name:    "over",
+	Summary: "Adds to each row values from the other rows of its key, as SQL's window functions do, and gives a table.",
+	Doc:     overDoc,
+	Tables:  true,
 	Fields: []spec.Field{
 		verb.By("the columns that divide the rows into partitions; without them all rows form one", "[city]"),
 		{Name: "order", Type: spec.Names, Doc: "the sort expressions, each optionally followed by `desc` and by `nulls first`", Example: "[amount desc, at]"},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/internal/contract/forecast"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
@@ -17,7 +18,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-func init() { operators.Register(dedupSpec) }
+func init() { operators.Register(naming.Builtin(dedupSpec)) }
 
 // Values of dedup's emit field.
 const (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/keyed"
@@ -13,16 +14,15 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(matchSpec) }
+func init() { operators.Register(naming.Builtin(matchSpec)) }
 
 //go:embed match.md
 var matchDoc string
 
 var matchSpec = &operators.Spec{
-	Name:     "match",
-	Summary:  "Finds sequences of rows, and rows that fail to come.",
-	Doc:      matchDoc,
-	Fallback: true,
+	Name:    "match",
+	Summary: "Finds sequences of rows, and rows that fail to come.",
+	Doc:     matchDoc,
 	Fields: []spec.Field{
 		verb.By("the columns that all rows of a match have in common", "[card]"),
 		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a match may take from its first row, in event time", Example: "10m"},

@@ -3,12 +3,13 @@ package project
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(dropSpec) }
+func init() { operators.Register(naming.Builtin(dropSpec)) }
 
 var dropSpec = &operators.Spec{
 	Name:    "drop",

@@ -3,6 +3,7 @@ package project
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/skipping"
 	"github.com/millrace/millrace/internal/expr"
@@ -13,7 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(filterSpec) }
+func init() { operators.Register(naming.Builtin(filterSpec)) }
 
 //go:embed filter.md
 var filterDoc string

@@ -3,12 +3,13 @@ package project
 import (
 	_ "embed"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(mapSpec) }
+func init() { operators.Register(naming.Builtin(mapSpec)) }
 
 //go:embed map.md
 var mapDoc string

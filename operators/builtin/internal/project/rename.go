@@ -3,12 +3,13 @@ package project
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(renameSpec) }
+func init() { operators.Register(naming.Builtin(renameSpec)) }
 
 var renameSpec = &operators.Spec{
 	Name:    "rename",

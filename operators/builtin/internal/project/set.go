@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(setSpec) }
+func init() { operators.Register(naming.Builtin(setSpec)) }
 
 //go:embed set.md
 var setDoc string

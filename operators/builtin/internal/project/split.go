@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
@@ -13,7 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(splitSpec) }
+func init() { operators.Register(naming.Builtin(splitSpec)) }
 
 // restPort takes the rows for which no condition is true.
 const restPort = "rest"

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
@@ -17,7 +18,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(unnestSpec) }
+func init() { operators.Register(naming.Builtin(unnestSpec)) }
 
 //go:embed unnest.md
 var unnestDoc string

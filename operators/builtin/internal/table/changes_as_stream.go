@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
@@ -19,7 +20,7 @@ import (
 
 // This file holds the changes operator, which turns a table's changes into a stream.
 
-func init() { operators.Register(changesSpec) }
+func init() { operators.Register(naming.Builtin(changesSpec)) }
 
 //go:embed changes.md
 var changesDoc string
@@ -35,9 +36,8 @@ var changesSpec = &operators.Spec{
   from: users
   changes: {before: old_}
 `,
-	Tables:   true,
-	Fallback: true,
-	Plan:     planChanges,
+	Tables: true,
+	Plan:   planChanges,
 }
 
 var changeColumn = columnar.Column{Name: "change", Type: columnar.Type{Kind: columnar.String}}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -12,7 +13,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(tableSpec) }
+func init() { operators.Register(naming.Builtin(tableSpec)) }
 
 // tableStateVersion increases when the encoding changes under the same layout.
 const tableStateVersion = 1

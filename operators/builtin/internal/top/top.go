@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/forecast"
+	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -18,7 +19,7 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(topSpec) }
+func init() { operators.Register(naming.Builtin(topSpec)) }
 
 // The columns that top adds.
 const (
