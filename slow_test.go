@@ -103,7 +103,7 @@ func init() {
 			return nil
 		}}, nil
 	})
-	operators.Register(&operators.Spec{Name: "spend_batch", Hidden: true, Plan: func(in operators.PlanInput) (*operators.Plan, error) {
+	operators.Register(&operators.Spec{Name: "spend_batch", Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 		return &operators.Plan{Output: in.Inputs[0], New: func() (operators.Operator, error) { return spender{}, nil }}, nil
 	}})
 }

@@ -28,16 +28,3 @@ func TestListByName(t *testing.T) {
 		}
 	}
 }
-
-// Only the planner needs gather, so it is not offered. A file can use it, so its page can be asked for.
-func TestListShowsAHiddenVerbOnlyByName(t *testing.T) {
-	t.Parallel()
-	millrace(t, "", "list", "gather").want(t, 0, "gather (operator)")
-	millrace(t, "", "list", "operators", "gather").want(t, 0, "gather (operator)")
-	for args, status := range map[string]int{"list": 0, "list operators -o json": 0, "list gater": 2, "__complete list g": 0} {
-		o := millrace(t, "", strings.Fields(args)...)
-		if o.want(t, status); strings.Contains(o.stdout+o.stderr, "gather") {
-			t.Errorf("%s offers gather:\n%s%s", args, o.stdout, o.stderr)
-		}
-	}
-}

@@ -3,6 +3,7 @@ package dsl_test
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,11 +20,11 @@ import (
 var catalog = dsl.Catalog{Getenv: func(string) (string, bool) { return "", false }}
 
 // Users were offered the verb that only the planner needs.
-func TestGatherIsNotOffered(t *testing.T) {
-	for _, verb := range []string{"gathr", "wibble"} {
+func TestGatherIsNoVerb(t *testing.T) {
+	for _, verb := range []string{"gather", "gathr", "wibble"} {
 		_, err := dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {topic: t, schema: {a: int64}}\noperators:\n  x: {from: s, "+verb+
 			": {}}\nsinks:\n  out: {from: x, topic: out}\n"), catalog)
-		if err == nil || strings.Contains(err.Error(), "gather") {
+		if err == nil || strings.Contains(strings.Replace(err.Error(), strconv.Quote(verb), "", 1), "gather") {
 			t.Errorf("%s: %v", verb, err)
 		}
 	}

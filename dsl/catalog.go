@@ -86,7 +86,7 @@ func (c Catalog) verb(k Kind, name string) (verb, bool) {
 	return verb{}, false
 }
 
-// verbs lists the verbs of a kind of node that are not hidden, by name.
+// verbs lists the verbs of a kind of node, by name.
 func (c Catalog) verbs(k Kind) []string {
 	var names []string
 	switch k {
@@ -96,9 +96,7 @@ func (c Catalog) verbs(k Kind) []string {
 		}
 	case Operator:
 		for _, s := range c.Operators.List() {
-			if !s.Hidden {
-				names = append(names, s.Name)
-			}
+			names = append(names, s.Name)
 		}
 		if names != nil && c.isSQL(k, sqlVerb) { // a query needs other operators
 			names = append(names, sqlVerb)

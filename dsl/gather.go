@@ -3,6 +3,7 @@ package dsl
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -12,7 +13,6 @@ const gatherSuffix = ".gather"
 
 // insertGathers inserts gather operators before the sinks that need one, one per upstream port.
 func (r *reader) insertGathers() {
-	const verb = "gather"
 	for i := 0; i < len(r.drafts); i++ {
 		d := r.drafts[i]
 		if d.Kind != Sink || d.broken || d.Table == nil || d.Table.Key == nil || !scattered(d.Inputs[0][0].From) {
@@ -21,12 +21,12 @@ func (r *reader) insertGathers() {
 		from := d.Inputs[0][0]
 		g := r.byName[from.String()+gatherSuffix]
 		if g == nil {
-			if _, ok := r.catalog.Operators.Lookup(verb); !ok {
-				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the operator type %s, which is not registered", verb)
+			if operator.Gather == nil {
+				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the built-in operators, which are not registered")
 				return
 			}
 			g = &draft{
-				Node:    &Node{Name: from.String() + gatherSuffix, Kind: Operator, Verb: verb, Pos: from.From.Pos, Config: spec.Config{Pos: from.From.Pos}, Inputs: [][]Edge{{from}}},
+				Node:    &Node{Name: from.String() + gatherSuffix, Kind: Operator, Verb: operator.Gather.Name, Pos: from.From.Pos, Config: spec.Config{Pos: from.From.Pos}, Inputs: [][]Edge{{from}}},
 				fromPos: d.fromPos, verbPos: d.verbPos,
 			}
 			r.plan(g)

@@ -2,7 +2,6 @@ package dsl
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -73,13 +72,6 @@ func (c Catalog) nodeSchema(k Kind) object {
 		oneVerb = append(oneVerb, object{"required": []string{name}})
 	}
 	s := object{"type": "object", "additionalProperties": false, "properties": properties}
-	hidden := object{} // editors accept a key that matches a pattern, but do not offer it
-	for _, v := range c.Operators.List() {
-		if k == Operator && v.Hidden {
-			hidden["^"+regexp.QuoteMeta(v.Name)+"$"], s["patternProperties"] = verbSchema(v.Fields), hidden
-			oneVerb = append(oneVerb, object{"required": []string{v.Name}})
-		}
-	}
 	if k == Source && len(oneVerb) > 0 {
 		s["if"] = object{"required": []string{"from"}}
 		s["then"] = object{"properties": object{"from": object{"pattern": `\.|\$\{`}}}

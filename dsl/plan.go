@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/hints"
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -89,6 +91,9 @@ func (r *reader) planSource(d *draft) {
 
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
+	if strings.HasSuffix(d.Name, gatherSuffix) {
+		s = operator.Gather
+	}
 	in := operators.PlanInput{Name: d.Name, Config: r.withUndeclared(r.legacy.configOf(d.Node)), ByCommit: r.byCommit(d), ReadOrder: inReadOrder(d.Node)}
 	var timed, untimed, undecided bool // stream inputs only
 	for i, edges := range d.Inputs {

@@ -122,7 +122,6 @@ func TestRebuildTakesRowsFromState(t *testing.T) {
 		"a ranking behind an open month": strings.Replace(days, "1d", "1mo", 1) + "last: {from: days, «filter: total > 0|top: {rows: 2, by: [window_start], order: total desc}»}",
 		"a month that had no early results": strings.NewReplacer("1d", "1mo", "on_change", "«on_close|on_change»").Replace(days) +
 			"last: {from: days, «filter: total < 0|top: {rows: 2, by: [window_start], order: total desc}»}",
-		"a ranking behind gather":      totals + "g: {from: totals, gather: {}}\nlast: {from: g, top: {rows: «2|20», order: total desc}}",
 		"a longer ranking of days":     days + "last: {from: days, top: {rows: «2|20», order: total desc}}",
 		"a ranking of sessions":        sessions + "last: {from: days, top: {rows: «2|20», order: total desc}}",
 		"one that gets ties and a key": days + "last: {from: days, top: {rows: 4, order: total desc«|, ties: true, by: [shop]»}}",

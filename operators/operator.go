@@ -45,8 +45,6 @@ type Spec struct {
 	// columnar.Batch.Back). Otherwise a table input is rejected. A stateless operator only has
 	// to forward Back with each row.
 	Tables bool
-	// Hidden keeps the verb out of lists, suggestions and the reference. A file can still use it.
-	Hidden bool
 
 	// Plan validates the configuration against the input schemas. It must have no side effects.
 	// Return errors as *spec.Error or spec.Errors, so that they carry a position.

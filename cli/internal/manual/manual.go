@@ -30,7 +30,6 @@ type Page struct {
 	Fields     []Field  `json:"fields,omitempty"`
 	Record     []Field  `json:"record,omitempty"` // the metadata that a source offers
 	Example    string   `json:"example,omitempty"`
-	Hidden     bool     `json:"-"` // shown by its name, but neither listed nor suggested
 }
 
 // Field is a key of a verb or format. Nested keys have names such as window.tumbling.
@@ -56,9 +55,7 @@ func Pages() []Page {
 		all = append(all, p)
 	}
 	for _, s := range operators.Default.List() {
-		p := verb(Entry{"operator", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, nil)
-		p.Hidden = s.Hidden
-		all = append(all, p)
+		all = append(all, verb(Entry{"operator", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, nil))
 	}
 	for _, s := range connectors.Default.Sinks() {
 		all = append(all, verb(Entry{"sink", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, s.FormatsAmong(codec.List())))

@@ -54,13 +54,12 @@ formats. With a name, show its description, its fields and an example.`,
 }
 
 // pagesOfKind returns the pages of the kind that args begin with, or else all, and the other args.
-// A hidden page is among them only if those name it.
 func pagesOfKind(args []string) (pages []manual.Page, rest []string) {
 	pages, rest = manual.Pages(), args
 	if len(args) > 0 && slices.Contains(listKinds, args[0]) {
 		pages, rest = slices.DeleteFunc(pages, func(p manual.Page) bool { return p.Kind+"s" != args[0] }), args[1:]
 	}
-	return slices.DeleteFunc(pages, func(p manual.Page) bool { return p.Hidden && !slices.Contains(rest, p.Name) }), rest
+	return pages, rest
 }
 
 func pagesNamed(pages []manual.Page, name string) (found []manual.Page, err error) {

@@ -15,7 +15,6 @@ var verbs = map[string]struct {
 	"dedup":     {2, verbDrawer.dedup},
 	"drop":      {1, verbDrawer.drop},
 	"filter":    {2, func(d verbDrawer) verb { return filter{d.condition()} }},
-	"gather":    {1, verbDrawer.gather},
 	"join":      {8, verbDrawer.join},
 	"lookup":    {1, verbDrawer.lookup},
 	"map":       {1, verbDrawer.mapping},
@@ -79,11 +78,6 @@ func (d verbDrawer) mapping() verb {
 func (d verbDrawer) drop() verb {
 	d.require(len(d.in.columns) > 1)
 	return drop{pick(d.drawer, without(d.in.names(), d.in.key...)...)}
-}
-
-func (d verbDrawer) gather() verb {
-	d.require(d.in.key != nil)
-	return gather{}
 }
 
 func (d verbDrawer) dedup() verb {

@@ -219,16 +219,6 @@ func (u unnest) apply(in ...relation) relation {
 	})
 }
 
-type gather struct{}
-
-func (gather) String() string { return "gather: {}" }
-
-func (gather) apply(in ...relation) relation {
-	out := in[0].keyedOutput()
-	out.rows, out.table, out.key = in[0].rows, true, in[0].key
-	return out
-}
-
 // union merges streams, or tables, with the same columns.
 func union(in ...relation) relation {
 	if len(in) == 1 {

@@ -26,7 +26,7 @@ const (
 // reserved lists the core built-ins. It must not grow, since a program may already have any other name.
 var reserved = map[Kind][]string{
 	Source:   {"file", "generate", "topic"},
-	Operator: strings.Fields(`aggregate dedup drop filter gather join map rename set split table top unnest`),
+	Operator: strings.Fields(`aggregate dedup drop filter join map rename set split table top unnest`),
 	Sink:     {"file", "stdout", "topic"},
 	Format:   {"csv", "debezium", "json", "jsonl", "lines"},
 	Function: strings.Fields(`

@@ -25,7 +25,7 @@ func TestWhoGetsAName(t *testing.T) {
 }
 
 func TestNoFurtherNameIsReserved(t *testing.T) {
-	for kind, want := range map[Kind]int{Source: 3, Operator: 13, Sink: 3, Format: 5, Function: 69, Aggregate: 21} {
+	for kind, want := range map[Kind]int{Source: 3, Operator: 12, Sink: 3, Format: 5, Function: 69, Aggregate: 21} {
 		if got := len(reserved[kind]); got != want {
 			t.Errorf("%d names of the kind %s are reserved, want %d: a new built-in must give way to a program's", got, kind, want)
 		}

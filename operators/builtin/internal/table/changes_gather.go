@@ -1,30 +1,16 @@
 package table
 
 import (
-	_ "embed"
 	"errors"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { operators.Register(gatherSpec) }
-
-//go:embed gather.md
-var gatherDoc string
-
-var gatherSpec = &operators.Spec{
-	Name:    "gather",
-	Summary: "Repartitions a table by its key and consolidates each key's changes.",
-	Doc:     gatherDoc,
-	Example: `changes: {from: orders_with_user, gather: {}}
-`,
-	Tables: true,
-	Hidden: true,
-	Plan:   planGather,
-}
+func init() { operator.Gather = &operators.Spec{Name: "gather", Tables: true, Plan: planGather} }
 
 func planGather(in operators.PlanInput) (*operators.Plan, error) {
 	table, schema := in.Tables[0], in.Inputs[0]
