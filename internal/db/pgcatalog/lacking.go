@@ -175,9 +175,6 @@ func (r *rewriter) hasNoRows(t *syntax.Table) bool {
 	case t.Join != nil:
 		kind := t.Join.Kind
 		return (kind == "inner" || kind == "left") && r.hasNoRows(t.Join.Left) || (kind == "inner" || kind == "right") && r.hasNoRows(t.Join.Right)
-	case t.Source != nil:
-		name, _ := r.relationName(t.Source) // the survey has met any error
-		return name != "" && relations[name].objects == nil
 	}
 	return r.isLacking(t)
 }

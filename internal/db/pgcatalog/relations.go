@@ -22,7 +22,7 @@ var mixedCase = map[string]string{"timezone": "TimeZone", "datestyle": "DateStyl
 
 // A relation is a table of the catalog.
 type relation struct {
-	objects func(*Catalog) ([]object, error) // one for each row; nil if it never has any
+	objects func(*Catalog) ([]object, error) // one for each row
 	columns []column
 }
 
@@ -110,25 +110,6 @@ var relations = map[string]relation{
 		text("dtd_identifier", func(o *object) string { return strconv.FormatInt(o.position, 10) }),
 		fixedText("is_self_referencing is_identity identity_cycle is_updatable", "NO"), fixedText("is_generated", "NEVER"),
 	}},
-
-	// No other empty relation needs an entry. Releases have shown these columns for SELECT *, and beside a sink.
-	"pg_catalog.pg_am":                    empty("oid", "amname"),
-	"pg_catalog.pg_attrdef":               empty("oid adrelid adnum", "adbin"),
-	"pg_catalog.pg_collation":             empty("oid", "collname"),
-	"pg_catalog.pg_constraint":            empty("oid conrelid", "conname contype"),
-	"pg_catalog.pg_description":           empty("objoid classoid objsubid", "description"),
-	"pg_catalog.pg_extension":             empty("oid", "extname extversion"),
-	"pg_catalog.pg_index":                 empty("indexrelid indrelid", ""),
-	"pg_catalog.pg_inherits":              empty("inhrelid inhparent", ""),
-	"pg_catalog.pg_policy":                empty("oid polrelid", "polname"),
-	"pg_catalog.pg_publication":           empty("oid", "pubname"),
-	"pg_catalog.pg_publication_namespace": empty("oid pnpubid pnnspid", ""),
-	"pg_catalog.pg_publication_rel":       empty("oid prpubid prrelid", ""),
-	"pg_catalog.pg_statistic_ext":         empty("oid stxrelid", "stxname"),
-}
-
-func empty(integers, texts string) relation {
-	return relation{columns: []column{null(integers, integerType), null(texts, textType)}}
 }
 
 func databaseName(o *object) string { return o.database }

@@ -51,9 +51,6 @@ func (c *Catalog) Open(source *syntax.Source) (*Rows, error) {
 	if rows.Schema, err = columnar.NewSchema(columns...); err != nil {
 		return nil, err
 	}
-	if r.objects == nil {
-		return rows, nil
-	}
 	objects, err := r.objects(c)
 	for _, o := range objects {
 		o.database = c.Database
