@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 )
 
@@ -109,7 +110,7 @@ func TestRightsMissing(t *testing.T) {
 		{create + "create --topic out", create + "read --group guarded", create + "write --transactional-id guarded/0"},
 	} {
 		err := run()
-		var missing *RightsMissing
+		var missing *access.RightsMissing
 		if !errors.As(err, &missing) || !errors.Is(err, client.ErrNotAuthorized) {
 			t.Fatalf("the run ends with: %v", err)
 		}
@@ -149,7 +150,7 @@ func TestEachRightAlone(t *testing.T) {
 		}
 		err = p.Run(t.Context())
 		p.Close()
-		var missing *RightsMissing
+		var missing *access.RightsMissing
 		if !errors.As(err, &missing) {
 			t.Fatalf("without %s: %v", without, err)
 		}

@@ -17,12 +17,9 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
-// Holdings is what a pipeline has in the log.
-type Holdings = overview.Holdings
-
 // Deletion is the removal of a pipeline from the log.
 type Deletion struct {
-	Holdings
+	overview.Holdings
 	// Lost is set if the last worker has vanished without a report, and so may only be frozen or cut off.
 	Lost bool
 	// Outdated lists the topics that Run creates or appends to. They record which output records the pipeline's rewinds

@@ -19,8 +19,6 @@ type (
 	ErrorReplay = errorreplay.Replay
 	// ErrorCount is a number of letters or records that have a reason in common.
 	ErrorCount = errorreplay.Count
-	// ErrorEffect is what an ErrorReplay does to a node.
-	ErrorEffect = errorreplay.Effect
 	// ErrorOutcomes counts replayed records by what has become of them.
 	ErrorOutcomes = errorreplay.Outcomes
 )
@@ -47,7 +45,7 @@ func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorRepla
 		return nil, err
 	}
 	reached := slices.DeleteFunc(slices.Clone(o.Graph.Nodes), func(n *dsl.Node) bool {
-		return n.Kind != dsl.Sink || !slices.ContainsFunc(r.Effects, func(e ErrorEffect) bool { return e.Sink && e.Node == n.Name && e.Records > 0 })
+		return n.Kind != dsl.Sink || !slices.ContainsFunc(r.Effects, func(e errorreplay.Effect) bool { return e.Sink && e.Node == n.Name && e.Records > 0 })
 	})
 	r.Readers, err = findReaders(ctx, o, reached, nil)
 	return r, err

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
@@ -551,7 +552,7 @@ func TestReplayNamesTheRightsThatItLacks(t *testing.T) {
 	noError(t, err)
 	o := Options{Graph: g, Cluster: anna, Principal: "User:anna"}
 	_, err = PlanErrorReplay(t.Context(), o, ErrorFilter{})
-	missing, ok := errors.AsType[*RightsMissing](err)
+	missing, ok := errors.AsType[*access.RightsMissing](err)
 	if !ok {
 		t.Fatal(err)
 	}

@@ -1,15 +1,14 @@
 package engine
 
 import (
-	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 )
 
-// These names are defined, with their fields and methods, in the packages that produce them.
-// testdata/api.txt pins what users can see of them.
+// These names are defined, with their fields and methods, in the packages that produce them. The command line
+// and the console reach them only through these aliases.
 
 // What Pipeline.Stats reports.
 type (
@@ -17,12 +16,8 @@ type (
 	Stats = monitor.Stats
 	// NodeStats holds one node's counters.
 	NodeStats = monitor.NodeStats
-	// EdgeStats counts what a port has sent to each node that reads it.
-	EdgeStats = monitor.EdgeStats
 	// Totals counts the rows of a pipeline's committed epochs, over all its runs and workers.
 	Totals = monitor.Totals
-	// Count is the rows of a pipeline or a node in a Totals.
-	Count = monitor.Count
 	// Cause counts the rows that have failed at one node for one reason.
 	Cause = monitor.Cause
 	// Lag is the input that a pipeline has not committed yet.
@@ -67,16 +62,12 @@ const (
 
 // What Pipeline.Monitor shows.
 type (
-	// Monitor shows the rows on an edge, recent results, and the rows that failed or were late.
-	Monitor = monitor.Monitor
 	// Tap is a live sample of the rows on an edge.
 	Tap = monitor.Tap
 	// Sample is part of the rows of an edge or a node.
 	Sample = monitor.Sample
 	// SampleColumn describes a column of a Sample.
 	SampleColumn = monitor.SampleColumn
-	// Row is a copy of a row for display.
-	Row = monitor.Row
 	// RejectedRow is a row that failed or was late.
 	RejectedRow = monitor.RejectedRow
 )
@@ -89,13 +80,9 @@ type (
 	MovedOffsets = committed.MovedOffsets
 	// OperatorState is what the last run left in one operator, or in a table's sink.
 	OperatorState = upgrade.OperatorState
-	// StateFate is what a run does with an OperatorState.
-	StateFate = upgrade.StateFate
-	// Reread describes the part of a source that a rebuild reads again.
-	Reread = upgrade.Reread
 )
 
-// The values for StatePolicy, OperatorState, MovedOffsets and StateFate.
+// The values for StatePolicy, OperatorState and MovedOffsets.
 const (
 	AllOperators = upgrade.AllOperators // in a StatePolicy, every operator
 	MaxEntries   = upgrade.MaxEntries   // caps OperatorState.Entries
@@ -104,15 +91,12 @@ const (
 	AcceptOffsets = committed.AcceptOffsets // continue at the moved offsets, with all state
 	UndoOffsets   = committed.UndoOffsets   // continue where the last epoch ended
 
-	StateKept      = upgrade.StateKept
-	StateMigrated  = upgrade.StateMigrated
-	StateRebuilt   = upgrade.StateRebuilt
-	StateLost      = upgrade.StateLost
-	StateRefreshed = upgrade.StateRefreshed
-	// StateDoubtful and StateBroken are the fates of a source or sink whose external system has changed; see
-	// connectors.Verdict.
-	StateDoubtful = upgrade.StateDoubtful
-	StateBroken   = upgrade.StateBroken
+	StateKept     = upgrade.StateKept
+	StateMigrated = upgrade.StateMigrated
+	StateRebuilt  = upgrade.StateRebuilt
+	StateLost     = upgrade.StateLost
+	// StateBroken is the fate of a source or sink whose external system has changed; see connectors.Verdict.
+	StateBroken = upgrade.StateBroken
 )
 
 // The errors of Pipeline.Run.
@@ -123,6 +107,4 @@ type (
 	StateLossError = upgrade.StateLossError
 	// OffsetsMoved means that a run cannot follow offsets that were moved since the last epoch.
 	OffsetsMoved = committed.OffsetsMoved
-	// RightsMissing is the error of a pipeline that lacks ACLs.
-	RightsMissing = access.RightsMissing
 )

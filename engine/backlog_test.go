@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 )
@@ -172,7 +173,7 @@ func TestRightsOfAnOutbox(t *testing.T) {
 		p, err := open(Options{Graph: g, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)})
 		noError(t, err)
 		err = errors.Join(p.Run(t.Context()), p.Close())
-		if missing, ok := errors.AsType[*RightsMissing](err); ok && slices.Contains(missing.Commands(), want) {
+		if missing, ok := errors.AsType[*access.RightsMissing](err); ok && slices.Contains(missing.Commands(), want) {
 			grant(t, admin, missing.Commands())
 		} else if err != nil || want != "" {
 			t.Fatalf("the run ends with %v, want %q", err, want)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
@@ -288,7 +289,7 @@ func TestANarrowJoinKeepsTheCallersGraph(t *testing.T) {
 		p, err := open(o)
 		r.must(err)
 		defer p.Close()
-		if !slices.ContainsFunc(p.Stats().Edges, func(e EdgeStats) bool { return e.Edge.From == o.Graph.Nodes[at] }) {
+		if !slices.ContainsFunc(p.Stats().Edges, func(e monitor.EdgeStats) bool { return e.Edge.From == o.Graph.Nodes[at] }) {
 			r.t.Error("the statistics lack the caller's join")
 		}
 	})

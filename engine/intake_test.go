@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -390,7 +391,7 @@ func TestIntakeAsksForItsRights(t *testing.T) {
 	const create, id = "millrace acl create --allow User:anna --operation ", " --transactional-id p/intake/s"
 	grant(t, admin, []string{create + "create,write --topic out"})
 	for _, want := range []string{create + "create,delete,read,write --topic p.intake.s", create + "write" + id} {
-		missing, ok := errors.AsType[*RightsMissing](run())
+		missing, ok := errors.AsType[*access.RightsMissing](run())
 		if !ok || !slices.Contains(missing.Commands(), want) || !strings.Contains(missing.Error(), id) {
 			t.Fatalf("want %s from %v", want, missing)
 		}

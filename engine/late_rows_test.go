@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
@@ -270,7 +271,7 @@ func TestTheRightsForLateRowsAreNamed(t *testing.T) {
 		defer p.Close()
 		return p.Run(t.Context())
 	}
-	missing, is := errors.AsType[*RightsMissing](run())
+	missing, is := errors.AsType[*access.RightsMissing](run())
 	if !is || len(missing.Commands()) != 1 || !strings.HasSuffix(missing.Commands()[0], "--topic "+lateTopic) {
 		t.Fatalf("the run asks for: %v", missing)
 	}

@@ -359,8 +359,8 @@ func (p *Pipeline) Stats() Stats {
 // Status returns Stats().Status, at a fraction of the cost.
 func (p *Pipeline) Status() Status { return p.shard.Progress.Status() }
 
-// Monitor returns the pipeline's Monitor.
-func (p *Pipeline) Monitor() *Monitor { return p.shard.Progress.Monitor }
+// Monitor shows the rows on an edge, recent results, and the rows that failed or were late.
+func (p *Pipeline) Monitor() *monitor.Monitor { return p.shard.Progress.Monitor }
 
 // Close closes the sources and sinks. Run must have returned. If Run has given up on stuck code, they are closed in the
 // background once that code returns.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
@@ -239,7 +240,7 @@ func TestAReaderMustDescribeItsWriter(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- errors.Join(p.Run(t.Context()), p.Close()) }()
 		err = testwait.Receive(t, "a refusal", ended)
-		if missing, ok := errors.AsType[*RightsMissing](err); !ok || !slices.Equal(missing.Commands(), want) {
+		if missing, ok := errors.AsType[*access.RightsMissing](err); !ok || !slices.Equal(missing.Commands(), want) {
 			t.Fatalf("the run has returned %v", err)
 		}
 		grant(t, admin, []string{command})

@@ -26,8 +26,6 @@ const rewindWorker = "rewind"
 type (
 	// RewindPlan is what a rewind does.
 	RewindPlan = upgrade.RewindPlan
-	// RewindEffect is what a rewind does to one node.
-	RewindEffect = upgrade.RewindEffect
 )
 
 // PlanRewind reports what Rewind would do, or fails as it would. It requires only Graph and Cluster, changes

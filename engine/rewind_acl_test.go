@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/internal/testkit/testwait"
@@ -59,7 +60,7 @@ func TestRewindWithoutRightsChangesNothing(t *testing.T) {
 			}
 			before := ends()
 			err := Rewind(t.Context(), options(anna), time.Time{}, PauseInfo{})
-			missing, ok := errors.AsType[*RightsMissing](err)
+			missing, ok := errors.AsType[*access.RightsMissing](err)
 			if !ok || !strings.Contains(err.Error(), named) {
 				t.Fatalf("the rewind has returned %v", err)
 			}
@@ -105,7 +106,7 @@ func TestARefreshNamesTheRightToReadItsTopic(t *testing.T) {
 	p, err := open(options(edited, anna))
 	s.must(err)
 	err = errors.Join(p.Run(t.Context()), p.Close())
-	missing, ok := errors.AsType[*RightsMissing](err)
+	missing, ok := errors.AsType[*access.RightsMissing](err)
 	if !ok || !strings.Contains(err.Error(), "read --topic out") {
 		t.Fatalf("the run has returned %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
@@ -117,7 +118,7 @@ func TestALaterReaderNamesTheRightsThatItNeeds(t *testing.T) {
 			}
 			if test.needs != "" {
 				err := s.refusalOf(s.optionsAs(plainReader, anna))
-				missing, ok := errors.AsType[*RightsMissing](err)
+				missing, ok := errors.AsType[*access.RightsMissing](err)
 				if !ok || !strings.Contains(err.Error(), test.needs) {
 					t.Fatalf("the run has returned %v", err)
 				}
@@ -216,7 +217,7 @@ func TestADeletionNamesTheRightToKeepItsRewinds(t *testing.T) {
 	d, err := PlanDeletion(t.Context(), anna, "p", "User:anna")
 	s.must(err)
 	err = d.Run(t.Context(), func() error { return nil })
-	missing, ok := errors.AsType[*RightsMissing](err)
+	missing, ok := errors.AsType[*access.RightsMissing](err)
 	if !ok || !strings.Contains(err.Error(), "create,write --topic out.outdated-records") {
 		t.Fatalf("the deletion has returned %v", err)
 	}

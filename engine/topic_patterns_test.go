@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
@@ -521,7 +522,7 @@ func TestAPatternWithTheACLsOfTheGuide(t *testing.T) {
 	s.use("a", 1)
 	file := usageFile(allUsage, 1)
 	err := s.start(file, Options{Principal: "User:anna"}).wait()
-	if missing, ok := errors.AsType[*RightsMissing](err); !ok || !slices.Contains(missing.Commands(), allow+"read --topic usage-a") {
+	if missing, ok := errors.AsType[*access.RightsMissing](err); !ok || !slices.Contains(missing.Commands(), allow+"read --topic usage-a") {
 		t.Fatalf("a topic that may not be read ends the run with: %v", err)
 	}
 	grant(t, admin, []string{allow + "read,describe_configs --topic usage- --pattern prefixed"})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 )
@@ -108,7 +109,7 @@ sinks: {o: {from: odd, topic: out}}
 `, Options{})
 		s.must(w.wait())
 		totals := s.expectState(StatusFinished).Totals
-		if c := totals.Pipeline(); c.In != 60000 || c.Out != 30000 || c.Failed != 30000 || totals.Node(dsl.Operator, "odd") != (Count{In: 60000, Out: 30000, Failed: 30000}) {
+		if c := totals.Pipeline(); c.In != 60000 || c.Out != 30000 || c.Failed != 30000 || totals.Node(dsl.Operator, "odd") != (monitor.Count{In: 60000, Out: 30000, Failed: 30000}) {
 			t.Errorf("%+v", totals)
 		}
 	})
