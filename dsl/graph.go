@@ -277,5 +277,5 @@ type Options struct {
 	StateMemoryUnset bool
 }
 
-// AllWorkers is Options.Workers for `workers: all`.
-const AllWorkers = math.MaxInt32
+// allWorkers is Options.Workers for `workers: all`.
+const allWorkers = math.MaxInt32

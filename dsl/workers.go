@@ -13,7 +13,7 @@ func workers(v spec.Value) int {
 	case !v.Set:
 		return 0
 	case v.Text == everyone:
-		return AllWorkers
+		return allWorkers
 	}
 	return int(v.Int)
 }
@@ -45,7 +45,7 @@ func (l *linter) workers() {
 		l.warn(l.g.workersPos, "unspreadable", "%s", why)
 		return
 	}
-	if o.Workers != AllWorkers && o.Workers > o.StatePartitions {
+	if o.Workers != allWorkers && o.Workers > o.StatePartitions {
 		l.warn(l.g.workersPos, "workers", "only %d of the %d workers can have a share, because each needs a state partition", o.StatePartitions, o.Workers).Hint =
 			"lower options.workers, or raise options.state_partitions before the first run"
 	}

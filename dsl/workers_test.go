@@ -7,8 +7,8 @@ import (
 
 func TestWorkers(t *testing.T) {
 	for options, want := range map[string]int{
-		"{}": 0, "{workers: 1}": 1, "{workers: 4}": 4, "{workers: all}": AllWorkers,
-		`{workers: "${WORKERS:3}"}`: 3, `{workers: "${WORKERS:all}"}`: AllWorkers,
+		"{}": 0, "{workers: 1}": 1, "{workers: 4}": 4, "{workers: all}": allWorkers,
+		`{workers: "${WORKERS:3}"}`: 3, `{workers: "${WORKERS:all}"}`: allWorkers,
 		"{workers: 0}": -1, "{workers: -2}": -1, "{workers: 1.5}": -1,
 	} {
 		got := -1

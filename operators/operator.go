@@ -9,7 +9,6 @@ package operators
 import (
 	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators/columnar"
@@ -287,6 +286,3 @@ type Output interface {
 	// Output schema and holds the failed result, with nulls for missing values, or holds a buffered row.
 	RowError(b *columnar.Batch, row int32, cause error)
 }
-
-// Tick is the smallest step of event time.
-const Tick = time.Microsecond

@@ -160,10 +160,3 @@ func Owner(key []byte) (operator string, own bool, err error) {
 	k, err := parseKey(key)
 	return string(k.operator), k.space != spaceLayout, err
 }
-
-// MarksDrop reports whether a changelog key is the mark of a dropped namespace. In a replay its tombstone
-// deletes that namespace, so it must precede any new record there.
-func MarksDrop(key []byte) bool {
-	k, err := parseKey(key)
-	return err == nil && k.space == spaceSweeps
-}

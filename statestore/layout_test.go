@@ -103,7 +103,7 @@ func TestPositionFresh(t *testing.T) {
 	now := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	for age, fresh := range map[time.Duration]bool{0: true, 17 * time.Hour: true, 18*time.Hour + time.Second: false, 48 * time.Hour: false, -19 * time.Hour: false} {
 		err := Position{Time: now.Add(-age)}.Fresh(now, 24*time.Hour)
-		if fresh != (err == nil) || err != nil && !errors.Is(err, ErrStale) {
+		if fresh != (err == nil) || err != nil && !errors.Is(err, errStale) {
 			t.Errorf("age %s: %v", age, err)
 		}
 	}

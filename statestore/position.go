@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// ErrStale is wrapped by Position.Fresh.
-var ErrStale = errors.New("checkpoint is too old to replay from")
+// errStale is wrapped by Position.Fresh.
+var errStale = errors.New("checkpoint is too old to replay from")
 
 // Position is the changelog position that a state partition's checkpoint covers.
 type Position struct {
@@ -21,7 +21,7 @@ type Position struct {
 	Meta   []byte    // opaque engine data; see Task.SetMeta
 }
 
-// Fresh returns ErrStale if replaying the changelog from p is unsafe. After the
+// Fresh returns errStale if replaying the changelog from p is unsafe. After the
 // tombstone retention (delete.retention.ms), compaction may have removed a tombstone
 // that the checkpoint lacks, which would resurrect a deleted key. The partition must
 // then be wiped and restored from the start. A quarter of the retention is reserved for
@@ -30,7 +30,7 @@ func (p Position) Fresh(now time.Time, tombstoneRetention time.Duration) error {
 	limit := tombstoneRetention - tombstoneRetention/4
 	if age := now.Sub(p.Time); age > limit || age < -limit {
 		return fmt.Errorf("%w: it was taken at %s, %s from now, and the changelog keeps tombstones for %s; restore from the start",
-			ErrStale, p.Time.UTC().Format(time.RFC3339), age.Round(time.Second), tombstoneRetention)
+			errStale, p.Time.UTC().Format(time.RFC3339), age.Round(time.Second), tombstoneRetention)
 	}
 	return nil
 }

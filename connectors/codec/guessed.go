@@ -12,19 +12,9 @@ import (
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/spec"
 )
 
 // This file has what the decoders do for a notation.Watch.
-
-// MarkGuessed tells a format that the types of some columns come from a sample, so that its decoders report
-// what would otherwise be lost silently. CSV refuses a number with a leading zero in them. With all set, JSON
-// warns of fields that have no column.
-func MarkGuessed(cfg spec.Config, columns []string, all bool) {
-	if cfg.Values != nil {
-		notation.Watch{Guessed: columns, NewFields: all}.Apply(cfg)
-	}
-}
 
 // verbatimRow is row for notation.Watch.Verbatim.
 func (d *csvDecoder) verbatimRow(line []byte) error {

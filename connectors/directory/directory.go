@@ -16,13 +16,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(naming.Builtin(SinkSpec)) }
+func init() { connectors.RegisterSink(naming.Builtin(sinkSpec)) }
 
 //go:embed sink.md
 var sinkDoc string
 
-// SinkSpec declares the sink.
-var SinkSpec = &connectors.SinkSpec{
+// sinkSpec declares the sink.
+var sinkSpec = &connectors.SinkSpec{
 	Name:    "directory",
 	Summary: "Writes rows to new files in a directory, partitioned as Hive does, exactly once.",
 	Doc:     sinkDoc,

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 func planOf(t *testing.T, schema, keys string) *connectors.SinkPlan {
 	t.Helper()
-	p, err := sinktest.Plan(SinkSpec, "schema: {"+schema+"}", keys)
+	p, err := sinktest.Plan(sinkSpec, "schema: {"+schema+"}", keys)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +180,7 @@ func TestASuccessorKeepsFilesAndRemovesLeftovers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := sinktest.Deliver(t, sinktest.Open(t, SinkSpec, connectors.Env{Dir: dir}, "schema: {n: int64}", "directory: ., format: csv"), d)
+	_, err := sinktest.Deliver(t, sinktest.Open(t, sinkSpec, connectors.Env{Dir: dir}, "schema: {n: int64}", "directory: ., format: csv"), d)
 	if text, _ := os.ReadFile(filepath.Join(dir, final)); err != nil || string(text) != "earlier" || !slices.Equal(filesIn(dir), []string{other, final}) {
 		t.Errorf("%v; the file holds %q, among %q", err, text, filesIn(dir))
 	}
@@ -200,7 +200,7 @@ func TestWrongPartitions(t *testing.T) {
 		`{day: now()}`: "now",
 		`{k: missing}`: "missing",
 	} {
-		if _, err := sinktest.Plan(SinkSpec, "schema: {n: int64, at: timestamp}", "directory: {path: out, partition_by: "+partitions+"}"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := sinktest.Plan(sinkSpec, "schema: {n: int64, at: timestamp}", "directory: {path: out, partition_by: "+partitions+"}"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", partitions, err, want)
 		}
 	}

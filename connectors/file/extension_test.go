@@ -38,7 +38,7 @@ func (n *namedSink) open() (connectors.StagedSink, error) {
 	if n.format != "" {
 		keys += ", format: " + n.format
 	}
-	p, err := sinktest.Plan(SinkSpec, "schema: {n: int64}", keys)
+	p, err := sinktest.Plan(sinkSpec, "schema: {n: int64}", keys)
 	if err != nil {
 		return nil, err
 	}

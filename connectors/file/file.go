@@ -19,7 +19,7 @@ import (
 
 func init() {
 	connectors.RegisterSource(naming.Builtin(SourceSpec))
-	connectors.RegisterSink(naming.Builtin(SinkSpec))
+	connectors.RegisterSink(naming.Builtin(sinkSpec))
 }
 
 // formats lists the line-oriented formats.
@@ -73,8 +73,8 @@ func describeContainers(ctx context.Context, env connectors.Env, path, _ string)
 //go:embed sink.md
 var sinkDoc string
 
-// SinkSpec declares the sink.
-var SinkSpec = &connectors.SinkSpec{
+// sinkSpec declares the sink.
+var sinkSpec = &connectors.SinkSpec{
 	Name:    "file",
 	Summary: "Writes rows to a file, exactly once.",
 	Doc:     sinkDoc,

@@ -32,7 +32,7 @@ func TestSinkInAnotherDirectory(t *testing.T) {
 	r := &sinkRuns{t: t, path: filepath.Join(t.TempDir(), "out.csv")}
 	r.start()
 	r.epoch(1)
-	plan, err := SinkSpec.Plan(connectors.SinkInput{Name: "out", Config: config("out.csv", false, 0), Format: format("csv"), Schema: connectortest.NumberSchema()})
+	plan, err := sinkSpec.Plan(connectors.SinkInput{Name: "out", Config: config("out.csv", false, 0), Format: format("csv"), Schema: connectortest.NumberSchema()})
 	if err != nil {
 		t.Fatal(err)
 	}

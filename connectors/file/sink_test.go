@@ -19,7 +19,7 @@ import (
 
 func newTestSink(t *testing.T, path, formatName, pipeline string) connectors.StagedSink {
 	t.Helper()
-	plan, err := SinkSpec.Plan(connectors.SinkInput{Name: "out", Config: config(path, false, 0), Format: format(formatName), Schema: connectortest.NumberSchema()})
+	plan, err := sinkSpec.Plan(connectors.SinkInput{Name: "out", Config: config(path, false, 0), Format: format(formatName), Schema: connectortest.NumberSchema()})
 	if err != nil || plan.Guarantee != connectors.ExactlyOnce {
 		t.Fatalf("planned %+v, %v", plan, err)
 	}
@@ -119,7 +119,7 @@ type sinkRuns struct {
 
 func (r *sinkRuns) start() {
 	r.t.Helper()
-	plan, err := SinkSpec.Plan(connectors.SinkInput{Name: "out", Config: config(r.path, false, 0), Format: format("csv"), Schema: connectortest.NumberSchema()})
+	plan, err := sinkSpec.Plan(connectors.SinkInput{Name: "out", Config: config(r.path, false, 0), Format: format("csv"), Schema: connectortest.NumberSchema()})
 	if err == nil {
 		r.sink, err = plan.Staged(connectors.Env{Pipeline: "p", Node: "out", Logger: slog.New(slog.NewTextHandler(&r.log, nil))})
 	}

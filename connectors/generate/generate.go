@@ -21,13 +21,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSource(naming.Builtin(Spec)) }
+func init() { connectors.RegisterSource(naming.Builtin(verbSpec)) }
 
 //go:embed source.md
 var sourceDoc string
 
-// Spec declares the source.
-var Spec = &connectors.SourceSpec{
+// verbSpec declares the source.
+var verbSpec = &connectors.SourceSpec{
 	Name:    "generate",
 	Summary: "Generates deterministic synthetic rows.",
 	Doc:     sourceDoc,

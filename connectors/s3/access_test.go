@@ -19,7 +19,7 @@ import (
 
 func checkSink(t *testing.T, keys string) error {
 	t.Helper()
-	plan, err := sinktest.Plan(SinkSpec, numberRows, keys)
+	plan, err := sinktest.Plan(sinkSpec, numberRows, keys)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestRefusalWithoutCredentials(t *testing.T) {
 		return refuse(w, http.StatusForbidden, "AccessDenied")
 	})
 	verb := fmt.Sprintf(`s3: {url: "s3://lake/", endpoint: %q, credentials: none}`, m.URL)
-	_, err := sinktest.Deliver(t, sinktest.Open(t, SinkSpec, connectors.Env{}, numberRows, verb), sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`)))
+	_, err := sinktest.Deliver(t, sinktest.Open(t, sinkSpec, connectors.Env{}, numberRows, verb), sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`)))
 	expectStop(t, err, "remove credentials: none, and give keys")
 }
 
@@ -107,7 +107,7 @@ func TestAnswersAreOutagesOrNameTheirRemedy(t *testing.T) {
 				}
 				return refuse(w, status, code)
 			})
-			_, err := sinktest.Deliver(t, sinktest.Open(t, SinkSpec, connectors.Env{}, numberRows, m.verb("", "")), sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`)))
+			_, err := sinktest.Deliver(t, sinktest.Open(t, sinkSpec, connectors.Env{}, numberRows, m.verb("", "")), sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`)))
 			if want != "" {
 				expectStop(t, err, want)
 			} else if !errors.Is(err, connectors.ErrTransient) {
@@ -135,7 +135,7 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectStop(t, checkSink(t, m.verb("", "")), "tls.ca")
-	s := sinktest.Open(t, SinkSpec, connectors.Env{}, numberRows, m.verb("", fmt.Sprintf("tls: {ca: %q}", ca)))
+	s := sinktest.Open(t, sinkSpec, connectors.Env{}, numberRows, m.verb("", fmt.Sprintf("tls: {ca: %q}", ca)))
 	if _, err := sinktest.Deliver(t, s, sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`))); err != nil || len(m.contents()) != 1 {
 		t.Errorf("%v, with %d objects", err, len(m.contents()))
 	}
@@ -151,7 +151,7 @@ func TestWrongOptions(t *testing.T) {
 		`url: "s3://lake", secret_key: hunter2`:                                         "needs both",
 		`url: "s3://lake", credentials: role, access_key: hunter2, secret_key: hunter2`: "takes no access_key",
 	} {
-		if _, err := sinktest.Plan(SinkSpec, numberRows, "s3: {"+options+"}"); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := sinktest.Plan(sinkSpec, numberRows, "s3: {"+options+"}"); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v, want %q", options, err, want)
 		}
 	}

@@ -23,15 +23,15 @@ import (
 )
 
 func init() {
-	connectors.RegisterSource(naming.Builtin(SourceSpec))
-	connectors.RegisterSink(naming.Builtin(SinkSpec))
+	connectors.RegisterSource(naming.Builtin(sourceSpec))
+	connectors.RegisterSink(naming.Builtin(sinkSpec))
 }
 
 //go:embed source.md
 var sourceDoc string
 
-// SourceSpec declares the source.
-var SourceSpec = &connectors.SourceSpec{
+// sourceSpec declares the source.
+var sourceSpec = &connectors.SourceSpec{
 	Name:    "s3",
 	Summary: "Reads the objects of an S3 bucket, each once.",
 	Doc:     sourceDoc,
@@ -60,8 +60,8 @@ var SourceSpec = &connectors.SourceSpec{
 //go:embed sink.md
 var sinkDoc string
 
-// SinkSpec declares the sink.
-var SinkSpec = &connectors.SinkSpec{
+// sinkSpec declares the sink.
+var sinkSpec = &connectors.SinkSpec{
 	Name:    "s3",
 	Summary: "Writes rows to new objects in an S3 bucket, partitioned as Hive does, exactly once.",
 	Doc:     sinkDoc,

@@ -46,7 +46,7 @@ func gzipped(text string) []byte {
 }
 
 func newRun(t *testing.T, keys string) *sourcetest.Run {
-	return &sourcetest.Run{T: t, Spec: SourceSpec, Keys: keys}
+	return &sourcetest.Run{T: t, Spec: sourceSpec, Keys: keys}
 }
 
 func expectStop(t *testing.T, err error, texts ...string) {
@@ -462,7 +462,7 @@ func TestCheckAndDescribe(t *testing.T) {
 	m.put("clicks/day=1/a.parquet", parquetOf(t, 1))
 	m.put("text/a.csv", []byte("n\n1\n"))
 	check := func(keys string) error {
-		plan, err := sourcetest.Plan(SourceSpec, keys)
+		plan, err := sourcetest.Plan(sourceSpec, keys)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -46,7 +46,7 @@ func TestSinkConformance(t *testing.T) {
 				}
 				return mode > 0 && refuse(w, 409, "ConditionalRequestConflict")
 			})
-			plan, err := sinktest.Plan(SinkSpec, numberRows, m.verb("out", test.options)+", format: json")
+			plan, err := sinktest.Plan(sinkSpec, numberRows, m.verb("out", test.options)+", format: json")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -70,7 +70,7 @@ func TestSinkConformance(t *testing.T) {
 
 func TestALargeObjectIsOneConditionalPut(t *testing.T) {
 	m := newMock(t)
-	s := sinktest.Open(t, SinkSpec, connectors.Env{}, "schema: {s: string}", m.verb("out/", "")+", format: lines")
+	s := sinktest.Open(t, sinkSpec, connectors.Env{}, "schema: {s: string}", m.verb("out/", "")+", format: lines")
 	row := sinktest.Rows(t, "s: string", `{"s":"`+strings.Repeat("x", 1<<20)+`"}`)
 	d := sinktest.Delivery(slices.Repeat([]*columnar.Batch{row}, 17)...) // the library would send it in parts
 	key := "out/" + d.ID() + ".txt"
@@ -92,7 +92,7 @@ func TestARetryContinuesAtTheFolderThatFailed(t *testing.T) {
 	m.on(func(w http.ResponseWriter, _ *http.Request) bool {
 		return puts.Add(1)%2 == 0 && refuse(w, 409, "OperationAborted")
 	})
-	s := sinktest.Open(t, SinkSpec, connectors.Env{}, "schema: {x: float64, k: string}", m.verb("", "partition_by: {k: k}")+", format: json")
+	s := sinktest.Open(t, sinkSpec, connectors.Env{}, "schema: {x: float64, k: string}", m.verb("", "partition_by: {k: k}")+", format: json")
 	b := sinktest.Rows(t, "x: float64, k: string, folder: string", `{"x":1,"k":"c","folder":"k=c/"}`, `{"x":"NaN","k":"a","folder":"k=a/"}`,
 		`{"x":2,"k":"b","folder":"k=b/"}`, `{"x":3,"k":"d","folder":"k=d/"}`)
 	d := sinktest.Delivery(b)

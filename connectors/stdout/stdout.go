@@ -15,13 +15,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func init() { connectors.RegisterSink(naming.Builtin(Spec)) }
+func init() { connectors.RegisterSink(naming.Builtin(verbSpec)) }
 
 //go:embed sink.md
 var sinkDoc string
 
-// Spec declares the sink.
-var Spec = &connectors.SinkSpec{
+// verbSpec declares the sink.
+var verbSpec = &connectors.SinkSpec{
 	Name:    "stdout",
 	Summary: "Prints rows once their epoch has committed.",
 	Doc:     sinkDoc,

@@ -20,7 +20,7 @@ func newTestSink(t *testing.T, schema *columnar.Schema, format, prefix string, o
 	in.Format = connectors.Format{Name: format, Config: spec.Config{Values: map[string]spec.Value{
 		"delimiter": {Type: spec.String, Text: ","}, "header": {Type: spec.Boolean, Bool: true},
 	}}}
-	plan, err := Spec.Plan(in)
+	plan, err := verbSpec.Plan(in)
 	if err != nil || plan.Guarantee != connectors.AtMostOnce {
 		t.Fatalf("planned %+v, %v", plan, err)
 	}

@@ -25,11 +25,11 @@ func init() {
 	connectors.RegisterSink(naming.Builtin(SinkSpec))
 }
 
-// Origin names a topic as the SourcePlan.Origin of a source.
-type Origin string
+// origin names a topic as the SourcePlan.Origin of a source.
+type origin string
 
 // Topic implements connector.LogOrigin.
-func (o Origin) Topic() string { return string(o) }
+func (o origin) Topic() string { return string(o) }
 
 // Cluster returns the log that the pipeline runs on, or nil if env has none.
 func Cluster(env connectors.Env) client.Cluster {
@@ -134,7 +134,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	}
 	bounded := in.Config.Values["end"].Text == "latest"
 	plan := &connectors.SourcePlan{
-		Schema: d.row, Bounded: bounded, Origin: Origin(topics), RowOptions: []string{keyFormatOption},
+		Schema: d.row, Bounded: bounded, Origin: origin(topics), RowOptions: []string{keyFormatOption},
 		Changes: d.changes || d.keys != nil || d.newTombstoneKeys != nil,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			open := func(ctx context.Context, topic string) (codec.Decoder, *keyColumns, error) {
