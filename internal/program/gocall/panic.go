@@ -23,7 +23,7 @@ func Recovered(cause any) error {
 		if f, more = frames.Next(); within(f, "runtime.", "internal/") {
 			continue
 		}
-		if len(places) > 0 && within(f, "github.com/millrace/millrace/", "reflect.Value.call") {
+		if len(places) > 0 && (isMillrace(f.Function) || within(f, "reflect.Value.call")) {
 			break
 		}
 		places = append(places, fmt.Sprintf("%s:%d", path.Base(f.File), f.Line))

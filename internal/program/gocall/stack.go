@@ -76,9 +76,12 @@ func programLines(trace string) (frames []string) {
 	return frames[max(len(frames)-maxStackLines, 0):]
 }
 
-// isMillrace reports whether a function is part of the framework. Its examples, and the tests of its root package, are programs.
+// isMillrace reports whether a function is part of the framework. Its examples and its external test packages are programs.
 func isMillrace(function string) bool {
-	return strings.HasPrefix(function, module+".") || strings.HasPrefix(function, module+"/") && !strings.HasPrefix(function, module+"/examples/")
+	if strings.HasPrefix(function, module+"/examples/") || strings.Contains(function, "_test.") {
+		return false
+	}
+	return strings.HasPrefix(function, module+".") || strings.HasPrefix(function, module+"/")
 }
 
 // isStandard reports whether a function is of the standard library, whose paths begin without a domain. So may the program's.
