@@ -4,7 +4,8 @@
 // makes it the millrace command with those added, or Open. Schemas and configuration come from structs, as
 // docs/guide/go.md describes. Registering belongs in init or at the start of main, and panics on a mistake.
 //
-// The packages operators and connectors have the contracts beneath this one, on whole columns.
+// The packages operators and connectors have the contracts beneath this one, on whole columns. docs/reference/go.md
+// lists what is supported.
 package millrace
 
 import (
@@ -39,7 +40,7 @@ type Option func(*options)
 
 type options struct {
 	summary string
-	hooks   *[]*onstart.Hook // a pointer keeps options comparable, as it is in the released API
+	hooks   []*onstart.Hook
 }
 
 // Doc sets the sentence that `millrace list` and the JSON Schema show.
@@ -55,11 +56,11 @@ func OnStart(start func(ctx context.Context) error) Option {
 		panic("millrace.OnStart: the function is nil")
 	}
 	hook := onstart.New(start)
-	return func(o *options) { *o.hooks = append(*o.hooks, hook) }
+	return func(o *options) { o.hooks = append(o.hooks, hook) }
 }
 
 func apply(opts []Option) options {
-	o := options{summary: "Defined by this program.", hooks: new([]*onstart.Hook)}
+	o := options{summary: "Defined by this program."}
 	for _, set := range opts {
 		set(&o)
 	}

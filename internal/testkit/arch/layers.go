@@ -19,6 +19,7 @@ var Layers = []Placement{
 	{"examples/*", 95},
 	{"examples/accounts/accountspb", 0},
 	{"cli/internal/scaffold/starter", 95},
+	{"internal/apitest", 95},
 	{".", 92},
 	{"cli", 90},
 	{"cli/internal/pipecmd", 89},

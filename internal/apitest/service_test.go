@@ -1,4 +1,4 @@
-package millrace_test
+package apitest_test
 
 import (
 	"context"
@@ -109,7 +109,7 @@ func TestGetReadsAnOperatorsState(t *testing.T) {
 	succeeds(t, err)
 	same(t, part, []sale{{"lima", 42}})
 	_, err = millrace.Get[struct{ Code string }](t.Context(), p, "tills", "lima")
-	failsWith(t, err, "its state has the type millrace_test.till")
+	failsWith(t, err, "its state has the type apitest_test.till")
 	_, err = millrace.Get[sale](t.Context(), p, "out", "lima")
 	failsWith(t, err, "cannot be read by key")
 

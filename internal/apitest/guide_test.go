@@ -1,8 +1,7 @@
-package millrace_test
+package apitest_test
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,13 +15,8 @@ func TestGuideQuotesTheExamples(t *testing.T) {
 		return string(text)
 	}
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	files, err := filepath.Glob("example_*_test.go")
-	must(err)
-	var examples string
-	for _, name := range files {
-		examples += words(read(name))
-	}
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("docs/guide/go.md"), -1)
+	examples := words(read("../../example_test.go"))
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("../../docs/guide/go.md"), -1)
 	if len(blocks) < 7 {
 		t.Errorf("the guide has %d samples", len(blocks))
 	}

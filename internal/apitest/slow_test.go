@@ -1,4 +1,4 @@
-package millrace_test
+package apitest_test
 
 import (
 	"context"
@@ -320,8 +320,8 @@ func TestStuckCodeIsNamed(t *testing.T) {
 			time.Sleep(11 * time.Second)
 			s := r.workers[0].Stats()
 			same(t, s.Status, engine.StatusRetrying)
-			failsWith(t, errors.New(s.Cause), " o has made no progress for 30s or more, in millrace_test.spend (slow_test.go:")
-			failsWith(t, errors.New(r.logged.String()), `=o for=30s in="millrace_test.spend (slow_test.go:`)
+			failsWith(t, errors.New(s.Cause), " o has made no progress for 30s or more, in apitest_test.spend (slow_test.go:")
+			failsWith(t, errors.New(r.logged.String()), `=o for=30s in="apitest_test.spend (slow_test.go:`)
 			time.Sleep(15 * time.Second)
 			same(t, r.workers[0].Status(), engine.StatusRunning)
 			counted := r.workers[0].Stats().Counters["o"]["stuck_seconds"]
@@ -335,7 +335,7 @@ func TestStuckCodeIsNamed(t *testing.T) {
 	}
 	slowLookup.run(t, b, func(t *testing.T, r *slowRun) {
 		time.Sleep(45 * time.Second)
-		failsWith(t, errors.New(r.logged.String()), "is in millrace_test.spend (slow_test.go:")
+		failsWith(t, errors.New(r.logged.String()), "is in apitest_test.spend (slow_test.go:")
 		succeeds(t, r.stop())
 		time.Sleep(time.Minute) // until the last call has returned
 	})

@@ -1,4 +1,4 @@
-package millrace_test
+package apitest_test
 
 import (
 	"fmt"
@@ -12,6 +12,27 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/dsl"
 )
+
+// ema adds an exponential moving average, as in the guide.
+func init() {
+	type config struct{ Alpha float64 }
+	type quote struct{ Price float64 }
+	type level struct {
+		Value float64
+		Known bool
+	}
+	type average struct{ EMA float64 }
+	millrace.Keyed("ema", func(c config) millrace.Process[quote, level, average] {
+		return millrace.Process[quote, level, average]{Row: func(k *millrace.Key[level, average], q quote) error {
+			if !k.State.Known {
+				k.State = level{q.Price, true}
+			}
+			k.State.Value += c.Alpha * (q.Price - k.State.Value)
+			k.Emit(average{k.State.Value})
+			return nil
+		}}
+	})
+}
 
 const keepYAML = `
 pipeline: kept

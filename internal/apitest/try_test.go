@@ -1,4 +1,4 @@
-package millrace_test
+package apitest_test
 
 import (
 	"fmt"

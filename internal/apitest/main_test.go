@@ -1,4 +1,4 @@
-package millrace_test
+package apitest_test
 
 import (
 	"flag"
@@ -21,4 +21,20 @@ func TestMain(m *testing.M) {
 		}
 	}
 	m.Run()
+}
+
+const shopTotals = `
+pipeline: shop_totals
+sources:
+  orders: {app: {}, schema: {shop: string, cents: int64}}
+operators:
+  totals: {from: orders, aggregate: {by: shop, compute: {cents: sum(cents)}}}
+sinks:
+  changed: {from: totals, app: {}}
+`
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
 }
