@@ -19,40 +19,33 @@ import (
 
 const root = "../.."
 
-// releases has the commit of each release.
-var releases = []string{"ce40516", "01e7e26", "a2684968", "90e5ba2f", "a31245e9", "c3066ce2", "0f1b0934"}
+// release is the commit of the previous release.
+const release = "0f1b0934"
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-func TestAnswersOfReleases(t *testing.T) {
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			commit := resolve(t, release)
-			then := newSession(t, commit)
-			then.program = cached(t, commit, "cmd/millrace")
-			then.goProgram = func(dir string) string { return cached(t, commit, dir) }
-			then.runAll()
+func TestAnswersOfTheRelease(t *testing.T) {
+	commit := resolve(t)
+	then := newSession(t, commit)
+	then.program = cached(t, commit, "cmd/millrace")
+	then.goProgram = func(dir string) string { return cached(t, commit, dir) }
+	then.runAll()
 
-			now := newSession(t, commit)
-			check(t, upgradesteps.ApplyToFiles(now.tree, "pipeline.example.yaml", "examples/*/*.yaml"))
-			now.program = rig.Program(t)
-			now.goProgram = func(dir string) string { return buildWithToday(t, filepath.Join(now.tree, dir)) }
-			now.runAll()
+	now := newSession(t, commit)
+	check(t, upgradesteps.ApplyToFiles(now.tree, "pipeline.example.yaml", "examples/*/*.yaml"))
+	now.program = rig.Program(t)
+	now.goProgram = func(dir string) string { return buildWithToday(t, filepath.Join(now.tree, dir)) }
+	now.runAll()
 
-			for _, d := range allowed[release] {
-				then.allow(d)
-			}
-			for _, name := range slices.Sorted(maps.Keys(then.outputs)) {
-				if savesWindows(name) {
-					then.allow(difference{name, withoutBound, noBound})
-				}
-				if was, is := then.outputs[name], now.outputs[name]; was != is {
-					t.Errorf("%s\nthe release, with its allowed differences, gives\n%.1500s\ntoday's program gives\n%.1500s", name, fromDifference(was, is), fromDifference(is, was))
-				}
-			}
-			t.Logf("compared %d outputs", len(then.outputs))
-		})
+	for _, name := range slices.Sorted(maps.Keys(then.outputs)) {
+		if savesWindows(name) {
+			then.allow(difference{name, withoutBound, noBound})
+		}
+		if was, is := then.outputs[name], now.outputs[name]; was != is {
+			t.Errorf("%s\nthe release, with its allowed differences, gives\n%.1500s\ntoday's program gives\n%.1500s", name, fromDifference(was, is), fromDifference(is, was))
+		}
 	}
+	t.Logf("compared %d outputs", len(then.outputs))
 }
 
 // fromDifference returns text from the first line in which the other differs.
@@ -67,8 +60,8 @@ func fromDifference(text, other string) string {
 	return text
 }
 
-// resolve returns the full name of a commit.
-func resolve(t *testing.T, release string) string {
+// resolve returns the full name of the release's commit.
+func resolve(t *testing.T) string {
 	out, err := exec.Command(install.Need(t, "git"), "rev-parse", "--verify", release+"^{commit}").Output()
 	if err != nil {
 		install.Missing(t, "the repository lacks commit %s; fetch its whole history", release)

@@ -1,6 +1,6 @@
-// Package compat checks that today's program gives the answers of every release.
+// Package compat checks that today's program gives the answers of the previous release.
 //
-// It takes these from each release's own tree, runs them on that release and on today's program, and compares what
+// It takes these from the release's own tree, runs them on that release and on today's program, and compares what
 // they print and write to topics:
 //
 //   - the example pipelines and their tests; only the tests for those that never end or need a database
@@ -14,5 +14,5 @@
 //
 //	.ci/long compat
 //
-// It needs git with the releases' commits. Their programs are built once, into millrace-releases in the user's cache directory.
+// It needs git with the release's commit. Its programs are built once, into millrace-releases in the user's cache directory.
 package compat

@@ -81,8 +81,8 @@ func (s *session) runExample(path string) {
 	data := filepath.Join(dir, file+".data")
 	s.outputs["run "+path] = unordered(s.shell(dir, program+" run "+file+" --listen none --admin-listen none --data "+file+".data"))
 	defer s.serve(data).Kill()
-	for _, m := range sinkTopic.FindAllStringSubmatch(text, -1) { // the first release ignores the variable
-		s.outputs["consume "+m[1]] = unordered(s.shell(dir, "millrace consume --brokers $MILLRACE_BROKERS --keys "+m[1]))
+	for _, m := range sinkTopic.FindAllStringSubmatch(text, -1) {
+		s.outputs["consume "+m[1]] = unordered(s.shell(dir, "millrace consume --keys "+m[1]))
 	}
 }
 
