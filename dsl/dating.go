@@ -157,8 +157,8 @@ func (d Dating) through(n *Node, input int) Dating {
 		}
 	}
 	for _, note := range op.Notes {
-		if m := rounding.FindStringSubmatch(note.Text); m != nil && op.Key == nil && d.times[m[2]] != 0 && isTime(n.Schema, m[1]) {
-			times[m[1]] = periodRole
+		if m := rounding.FindStringSubmatch(note.Text); m != nil && op.Key == nil && d.times[m[1]] != 0 && isTime(n.Schema, note.Name) {
+			times[note.Name] = periodRole
 		}
 	}
 	d = d.withTimes(times, func(name string) string { return nameAfter(n, input, name) })
@@ -179,8 +179,8 @@ func (d Dating) through(n *Node, input int) Dating {
 	return d
 }
 
-// rounding matches the note of a column that date or truncate computes from another.
-var rounding = regexp.MustCompile(`^(.+): (?:\s*(?:date|truncate)\()+\s*([^\s,()]+)\s*(?:,\s*(?:"[^"]*"|'[^']*')\s*|\)\s*)+$`)
+// rounding matches an expression in which date or truncate rounds a column.
+var rounding = regexp.MustCompile(`^(?:\s*(?:date|truncate)\()+\s*([^\s,()]+)\s*(?:,\s*(?:"[^"]*"|'[^']*')\s*|\)\s*)+$`)
 
 func isTime(s *columnar.Schema, column string) bool {
 	return kindOf(s, column) == columnar.Timestamp || kindOf(s, column) == columnar.Date

@@ -225,8 +225,8 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 			d.Parallelism = "1"
 		}
 		d.State = fmt.Sprintf("version %d", n.Op.StateVersion)
-		if n.Op.StateLayout != "" {
-			d.State = g.show(n.Op.StateLayout) + ", " + d.State
+		if layout := n.Op.StateLayout.String(); layout != "" {
+			d.State = g.show(layout) + ", " + d.State
 		}
 	}
 	d.Results = describeResults(n)
@@ -241,7 +241,7 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 		d.LateRows = describeLateRows(g, n)
 	}
 	for _, note := range n.Op.Notes {
-		d.Expressions = append(d.Expressions, expressionMode{g.show(note.Text), note.Mode})
+		d.Expressions = append(d.Expressions, expressionMode{g.show(note.String()), note.Mode})
 	}
 }
 

@@ -62,7 +62,7 @@ func layoutOf(t *testing.T, settings string) string {
 	}
 	for _, n := range g.Nodes {
 		if n.Name == "it" {
-			return n.Op.StateLayout
+			return n.Op.StateLayout.String()
 		}
 	}
 	return ""

@@ -56,7 +56,7 @@ func (g *Graph) WithLegacy(rules Legacy) *Graph {
 	old, err := g.reparse(rules)
 	sameState := func(a, b *Node) bool {
 		return a.Op == nil || b.Op == nil ||
-			a.Op.StateLayout == b.Op.StateLayout && slices.Equal(a.Op.Notes, b.Op.Notes) && a.Schema.String() == b.Schema.String()
+			a.Op.StateLayout.Equal(b.Op.StateLayout) && slices.Equal(a.Op.Notes, b.Op.Notes) && a.Schema.String() == b.Schema.String()
 	}
 	if err != nil || slices.EqualFunc(g.Nodes, old.Nodes, sameState) {
 		return nil
@@ -130,7 +130,7 @@ func nameKeyZones(g *Graph) {
 		}
 		for _, n := range g.Nodes {
 			if n.Kind == Operator && (n.Name == source.Name+tableSuffix || n.ReadsChanges(source)) {
-				n.Op.StateLayout += ", keys in " + zone
+				n.Op.StateLayout.KeyZones = append(n.Op.StateLayout.KeyZones, zone)
 			}
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/statestore"
 )
 
 // WithNarrowJoins returns the same pipeline, in which the named joins of tables store only the columns that are
@@ -18,8 +18,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 		if !isKeyed(n) {
 			return false
 		}
-		_, had := operator.SplitLayout(n.Op.StateLayout)
-		return !slices.EqualFunc(had, needs[n], slices.Equal)
+		return !n.Op.StateLayout.Equal(n.Op.StateLayout.Narrow(needs[n]))
 	}
 	if !slices.ContainsFunc(g.Nodes, differs) {
 		return g
@@ -28,7 +27,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 	for _, n := range c.Nodes {
 		if isKeyed(n) {
 			n.Op = new(*n.Op)
-			n.Op.StateLayout = operator.WholeLayout(n.Op.StateLayout)
+			n.Op.StateLayout = n.Op.StateLayout.Whole()
 		}
 	}
 	prune(c)
@@ -41,7 +40,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 func narrowJoins(g *Graph, names []string) {
 	for n, needs := range narrowNeeds(g, names) {
 		n.Needs = needs
-		n.Op.StateLayout = operator.NarrowLayout(n.Op.StateLayout, needs)
+		n.Op.StateLayout = n.Op.StateLayout.Narrow(needs)
 	}
 }
 
@@ -120,7 +119,7 @@ func narrowerOf(n *Node) operator.Narrower {
 	if err != nil || !ok {
 		return nil
 	}
-	layout := statestore.StateLayout{Version: n.Op.StateVersion, Text: operator.WholeLayout(n.Op.StateLayout)}
+	layout := statelayout.Stored{Version: n.Op.StateVersion, Layout: n.Op.StateLayout.Whole()}
 	for i := range n.Inputs {
 		if join.StoredRows(layout, i) == nil {
 			return nil

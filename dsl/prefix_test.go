@@ -27,7 +27,7 @@ sinks:
 		t.Fatal("the rule changes nothing")
 	}
 	top := g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Name == "t" })]
-	if want := "top 2 by {} of {k: int64, o: {x: int64}, u: {x: int64}} order k"; top.Op.StateLayout != want {
+	if want := "top 2 by {} of {k: int64, o: {x: int64}, u: {x: int64}} order k"; top.Op.StateLayout.String() != want {
 		t.Errorf("the layout is %q, want %q", top.Op.StateLayout, want)
 	}
 }

@@ -75,7 +75,7 @@ func storedPlan(g *dsl.Graph) string {
 		}
 		line := fmt.Sprintf("%s: %s of %v\n", n.Name, n.Verb, n.Inputs)
 		for _, note := range n.Op.Notes {
-			line += "    " + note.Text + "\n"
+			line += "    " + note.String() + "\n"
 		}
 		if n.Op.Key != nil {
 			line += fmt.Sprintf("    columns %v\n    layout %s\n", n.Schema.Names(), n.Op.StateLayout)

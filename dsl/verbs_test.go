@@ -120,7 +120,7 @@ func mapSpec() *operators.Spec {
 					typ = in.Inputs[0].Columns[i].Type
 				}
 				p.Columns[0] = append(p.Columns[0], read...)
-				p.Notes = append(p.Notes, operators.Note{Text: e.Key + ": " + e.Value.Text, Mode: "rows"})
+				p.Notes = append(p.Notes, operators.Note{Name: e.Key, Text: e.Value.Text, Mode: "rows"})
 				columns = append(columns, columnar.Column{Name: e.Key, Type: typ})
 			}
 			if len(errs) > 0 {
@@ -148,7 +148,7 @@ func aggregateSpec() *operators.Spec {
 		Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 			window := in.Config.Get("window").Sub
 			size := window.Get("tumbling").Duration.Microseconds()
-			p := &operators.Plan{Columns: [][]string{{}}, Key: [][]string{{}}, KeepsEventTime: true, New: newNothing, StateVersion: 1, StateLayout: "counts",
+			p := &operators.Plan{Columns: [][]string{{}}, Key: [][]string{{}}, KeepsEventTime: true, New: newNothing, StateVersion: 1, StateLayout: operators.Layout{Format: "counts"},
 				Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return t - t%size + size }, Lateness: window.Get("lateness").Duration.Microseconds()}}
 			var columns []columnar.Column
 			for _, k := range in.Config.Get("by").Names {

@@ -64,7 +64,7 @@ func graphForJoins(ctx context.Context, o Options) *dsl.Graph {
 }
 
 func isNarrow(n *dsl.Node) bool {
-	return n.Op != nil && operator.WholeLayout(n.Op.StateLayout) != n.Op.StateLayout
+	return n.Op != nil && n.Op.StateLayout.IsNarrow()
 }
 
 // sharedByWorkers reports whether several workers run a plan, or have left it without a cut.

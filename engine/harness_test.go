@@ -395,7 +395,7 @@ func newTestGraph(name string, src *memSource) *testGraph {
 	sums := &dsl.Node{Name: "sums", Kind: dsl.Operator, Verb: "sums", Schema: sumSchema, HasEventTime: true, DecidesLate: true,
 		Inputs: [][]dsl.Edge{{{From: mem}}}, OnError: dsl.Policy{Action: dsl.Route},
 		LatePorts: [][]string{{plan.LatePort}}, Ports: map[string]*columnar.Schema{plan.LatePort: memSchema, plan.ErrorsPort: dsl.ErrorSchema},
-		Op: &operators.Plan{Output: sumSchema, Key: [][]string{{"key"}}, StateVersion: 1, StateLayout: "sum",
+		Op: &operators.Plan{Output: sumSchema, Key: [][]string{{"key"}}, StateVersion: 1, StateLayout: operators.Layout{Format: "sum"},
 			Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return (t/window + 1) * window }},
 			New:    func() (operators.Operator, error) { op := *g.op; return &op, nil }}}
 	sink := func(name string, from dsl.Edge, c *collector) *dsl.Node {

@@ -72,7 +72,7 @@ func TestStateIsNotLost(t *testing.T) {
 		{source: "rows", operator: "sums", layout: "sum", plan: "sums kept"},
 	} {
 		g := newTestGraph("leftovers", src)
-		g.graph.Nodes[0].Name, g.graph.Nodes[1].Name, g.graph.Nodes[1].Op.StateLayout = attempt.source, attempt.operator, attempt.layout
+		g.graph.Nodes[0].Name, g.graph.Nodes[1].Name, g.graph.Nodes[1].Op.StateLayout.Format = attempt.source, attempt.operator, attempt.layout
 		var said bytes.Buffer
 		o := Options{Graph: g.graph, Cluster: cluster, StateDir: dir, State: &StatePolicy{Drop: attempt.drop}, Logger: slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 		states, err := PlanState(t.Context(), o)

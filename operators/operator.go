@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -94,7 +95,7 @@ type Plan struct {
 
 	MayFail bool   // whether Process may report row errors
 	Keeps   string // for explain: what input is retained, and for how long
-	Notes   []Note // for explain: one per expression; they also identify stored state, so rewording one counts as an edit
+	Notes   []Note // one for each expression: explain shows them, and a change of one is an edit
 
 	// Positions requests Batch.Pos, for instance to break ties. An operator that emits at most
 	// one row per input row should request it and pass it on; behind any other, Pos is nil.
@@ -116,13 +117,13 @@ type Plan struct {
 	// StateVersion and StateLayout identify the state's format: a change of either
 	// makes old state unusable, except for the versions that OldestState admits.
 	StateVersion int
-	StateLayout  string
+	StateLayout  Layout
 	// OldestState is the oldest readable version of the same layout; 0 means only StateVersion.
 	OldestState int
 	// ReadsLayout, if not nil, admits state of another StateLayout. It returns nil if the operator can
 	// read that state, and otherwise says what has changed and what to do. The stored layout is then
 	// replaced by StateLayout, although the values are as they were.
-	ReadsLayout func(stored string) error
+	ReadsLayout func(stored Layout) error
 
 	// KeepsEventTime declares that output rows keep the event time of an input row (filter,
 	// map) or get one from the operator (aggregate on_close: end - 1).
@@ -146,11 +147,34 @@ func (p *Plan) PassesTimes() bool {
 	return p.Key == nil || p.KeepsEventTime && p.Timing == nil && !p.RisingTimes
 }
 
-// Note describes one expression in the output of explain.
+// Layout tells what an operator's state means. Your own operator sets only Format, to any text that changes when the
+// stored state can no longer be read:
+//
+//	StateLayout: operators.Layout{Format: "counts"}
+//
+// The other fields describe the state of the built-in operators, and may change in any release.
+type Layout = statelayout.Layout
+
+// Note is one of an operator's expressions. All fields but Mode are hashed into the stored fingerprints, so they hold
+// no prose. String words the note.
 type Note struct {
-	Text string // "filter: kind == \"click\""
-	Mode string // "columns" or "rows"
-	Zone string // the time zone that its result depends on, UTC if none; "" means the pipeline's
+	Name  string // the column that it computes, or a fixed key for its use, such as "filter"
+	Text  string // the expression: kind == "click"
+	Exact bool   // its literals are decimals, and floats would give other results
+	Zone  string // the time zone that its result depends on, UTC if none; "" means the pipeline's
+	Mode  string // "columns" or "rows"
+}
+
+// String returns the note as explain shows it.
+func (n Note) String() string {
+	text := n.Text
+	if n.Name != "" {
+		text = n.Name + ": " + text
+	}
+	if n.Exact {
+		text += " (literals as decimals)"
+	}
+	return statelayout.Reword(text)
 }
 
 // Timing describes how a keyed operator uses event time. All values are microseconds.
@@ -175,10 +199,10 @@ type Timing struct {
 	// must then state `on_silence`.
 	ReportsSilence bool
 
-	// FormerLayout, unless empty, is a StateLayout whose windows lie on another grid, and which
+	// FormerLayout, unless nil, is a StateLayout whose windows lie on another grid, and which
 	// Plan.ReadsLayout accepts. Before any instance is created, the engine calls KeepFormer with the latest event
 	// time in that state, or MinTime if there never was any. The windows that hold it keep their grid.
-	FormerLayout string
+	FormerLayout *Layout
 	KeepFormer   func(latest int64)
 }
 

@@ -1,10 +1,10 @@
 package operators
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -159,10 +159,10 @@ func (p *RowPlan) plan(name string, fn RowFunc) (*Plan, error) {
 	return plan, nil
 }
 
-func (p *RowPlan) layout(name string) string {
-	key := make([]string, len(p.key))
+func (p *RowPlan) layout(name string) Layout {
+	key := make([]columnar.Column, len(p.key))
 	for i, k := range p.key {
-		key[i] = k + ": " + p.Input.Columns[p.Input.Index(k)].Type.Values()
+		key[i] = columnar.Column{Name: k, Type: p.Input.Columns[p.Input.Index(k)].Type}
 	}
-	return fmt.Sprintf("%s by {%s}", name, strings.Join(key, ", "))
+	return Layout{Kind: statelayout.PerRow, Verb: name, Inputs: []statelayout.Input{{Key: statelayout.Values(key)}}}
 }

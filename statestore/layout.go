@@ -27,7 +27,7 @@ func (e *LayoutError) Error() string {
 // StateLayout is the record of the format that an operator's state was written in.
 type StateLayout struct {
 	Version int
-	Text    string
+	Text    string // an encoded layout, which this package only compares
 }
 
 // ReadLayout decodes the value of a layout record in the changelog; see Owner.
@@ -39,6 +39,16 @@ func ReadLayout(value []byte) (StateLayout, error) {
 		}
 	}
 	return StateLayout{}, fmt.Errorf("%w: layout %x", errRecord, value[:min(len(value), 16)])
+}
+
+// Value is the inverse of ReadLayout.
+func (s StateLayout) Value() []byte {
+	stored := s.stored()
+	return append(binary.AppendUvarint([]byte{valueVersion}, uint64(len(stored))+1), stored...)
+}
+
+func (s StateLayout) stored() string {
+	return string(binary.AppendUvarint(nil, uint64(s.Version))) + s.Text
 }
 
 func parseLayout(stored string) StateLayout {
@@ -70,13 +80,13 @@ func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 }
 
 // UpgradeLayout is like CheckLayoutSince, but also accepts another layout if reads is not nil and
-// returns nil for it.
-func (v *View) UpgradeLayout(oldest, version int, layout string, reads func(stored string) error) error {
+// returns true for it.
+func (v *View) UpgradeLayout(oldest, version int, layout string, reads func(stored string) bool) error {
 	ts, err := v.tables(spaceLayout, kvLayout, resident)
 	if err != nil {
 		return err
 	}
-	want := string(binary.AppendUvarint(nil, uint64(version))) + layout
+	want := StateLayout{version, layout}.stored()
 	t := ts.At(0)
 	for _, p := range v.task.partitions {
 		stored := ""
@@ -88,7 +98,7 @@ func (v *View) UpgradeLayout(oldest, version int, layout string, reads func(stor
 		}
 		if stored != "" && v.HasEntries() {
 			old, accepted := parseLayout(stored), layout
-			if old.Text != layout && reads != nil && reads(old.Text) == nil {
+			if old.Text != layout && reads != nil && reads(old.Text) {
 				accepted = old.Text
 			}
 			if err := old.Check(v.operator, oldest, version, accepted); err != nil {

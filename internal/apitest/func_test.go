@@ -43,7 +43,7 @@ sinks:
 		t.Fatal(err)
 	}
 	for _, n := range g.Nodes {
-		if n.Kind == dsl.Operator && strings.Contains(n.Op.StateLayout+n.Schema.String(), "sesame") {
+		if n.Kind == dsl.Operator && strings.Contains(n.Op.StateLayout.Encode()+n.Schema.String(), "sesame") {
 			t.Errorf("%s has the layout %s, and the columns %s", n.Name, n.Op.StateLayout, n.Schema)
 		}
 	}

@@ -108,7 +108,7 @@ func TestManyDistinct(t *testing.T) {
 func TestAggregateStateLayout(t *testing.T) {
 	layout := func(by, tumbling, lateness, name, call string) string {
 		return operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "ad: string, user: string, price: int64"), Config: operatortest.Config{
-			"by": by, "window": operatortest.Config{"tumbling": tumbling, "lateness": lateness}, "compute": operatortest.Map{{name, call}}}}.Plan(t).StateLayout
+			"by": by, "window": operatortest.Config{"tumbling": tumbling, "lateness": lateness}, "compute": operatortest.Map{{name, call}}}}.Plan(t).StateLayout.String()
 	}
 	base := layout("ad", "1m", "0s", "n", "sum(price)")
 	if want := "by {ad: string} tumbling 1m0s compute sum(price: int64)"; base != want {

@@ -142,7 +142,7 @@ func TestExpireIsEdited(t *testing.T) {
 			r.commit()
 			c, layout := verb.config(expire), r.plan.StateLayout
 			c.Schema = r.schema
-			if r.plan = c.Plan(t); r.plan.StateLayout != layout {
+			if r.plan = c.Plan(t); !r.plan.StateLayout.Equal(layout) {
 				t.Fatalf("%s: expire changes the layout", verb.name)
 			}
 			r.open()

@@ -19,7 +19,7 @@ func TestJoinOfTablesLayoutDependsOnKeep(t *testing.T) {
 	seen := map[string]string{}
 	for _, keep := range []string{"inner", "left", "right", "full"} {
 		c.Config["keep"] = keep
-		layout := c.Plan(t).StateLayout
+		layout := c.Plan(t).StateLayout.Encode()
 		if other, ok := seen[layout]; ok {
 			t.Errorf("keep: %s and keep: %s have the same layout %q", other, keep, layout)
 		}

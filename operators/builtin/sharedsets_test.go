@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/operator"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -141,8 +142,8 @@ func TestSharedSetsContinueARelease(t *testing.T) {
 		}
 		old.open()
 		view, plan := old.task.View("op"), old.plan
-		old.must(view.UpgradeLayout(plan.OldestState, plan.StateVersion, plan.StateLayout, plan.ReadsLayout))
-		if view.CheckLayoutSince(1, 6, plan.StateLayout) == nil {
+		old.must(operator.CheckLayout(plan, view))
+		if view.CheckLayoutSince(1, 6, plan.StateLayout.Encode()) == nil {
 			t.Errorf("%s: a program without shared sets accepts the state", name)
 		}
 		fresh.send(0, 0, rows[:24])

@@ -69,7 +69,7 @@ func TestWindowLayout(t *testing.T) {
 			}
 			continue
 		}
-		if got := plan.StateLayout; got != "by {} "+c.want+" compute count()" {
+		if got := plan.StateLayout.String(); got != "by {} "+c.want+" compute count()" {
 			t.Errorf("%v: the layout is %q, not %q", c.window, got, c.want)
 		}
 		if got := plan.Warnings.Error(); !strings.Contains(got, c.warns) || c.warns == "" && got != "" {

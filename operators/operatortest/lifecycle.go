@@ -1,7 +1,6 @@
 package operatortest
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -72,7 +71,7 @@ func (tr *trial) start(inst *instance) {
 	ctx := &operators.Context{Name: "under_test"}
 	if inst.task != nil {
 		ctx.State = inst.task.View("under_test")
-		tr.must(ctx.State.UpgradeLayout(cmp.Or(tr.plan.OldestState, tr.plan.StateVersion), tr.plan.StateVersion, tr.plan.StateLayout, tr.plan.ReadsLayout))
+		tr.must(operator.CheckLayout(tr.plan, ctx.State))
 	}
 	if err := op.Open(ctx); err != nil {
 		tr.t.Fatalf("Open: %v", err)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
@@ -114,7 +115,7 @@ func (f *aggregate[In, Acc, Out]) plan(args []columnar.Type) (*aggfunc.Plan, err
 	}
 	plan := &aggfunc.Plan{
 		Custom: true,
-		Result: result, Words: 1 + f.words, Blobs: 1, Layout: " keeping {" + f.layout() + "}", MayFail: true,
+		Result: result, Words: 1 + f.words, Blobs: 1, Accumulator: f.layout(), MayFail: true,
 		New:          func(at aggfunc.Location) aggfunc.Accumulator { return f.newAccumulator(match, at) },
 		NewValidator: func() aggfunc.Validator { return f.newAccumulator(match, aggfunc.Location{}).validator },
 	}
@@ -131,11 +132,12 @@ func (f *aggregate[In, Acc, Out]) plan(args []columnar.Type) (*aggfunc.Plan, err
 
 // layout describes Acc, so that a run refuses the state of another. Not even a new field is accepted: it would
 // lack the earlier rows, and the result would be wrong without a sign.
-func (f *aggregate[In, Acc, Out]) layout() string {
-	if order := fieldOrder(reflect.TypeFor[Acc]()); f.state.Flat() && order != "" {
-		return f.state.Layout() + aggfunc.FieldOrderMark + order
+func (f *aggregate[In, Acc, Out]) layout() statelayout.Accumulator {
+	l := statelayout.Accumulator{Custom: true, Format: f.state.Layout()}
+	if f.state.Flat() {
+		l.FieldOrder = fieldOrder(reflect.TypeFor[Acc]())
 	}
-	return f.state.Layout()
+	return l
 }
 
 // fieldOrder lists the fields of a type without pointers as they lie in memory.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
@@ -259,7 +260,7 @@ func TestAggregatesAreCheckedAtRegistration(t *testing.T) {
 	}
 }
 
-func layoutOfAcc[Acc any](t *testing.T) string {
+func layoutOfAcc[Acc any](t *testing.T) statelayout.Accumulator {
 	f := &aggregate[int, Acc, int]{}
 	if err := f.inspect(); err != nil {
 		t.Fatal(err)
@@ -270,7 +271,10 @@ func layoutOfAcc[Acc any](t *testing.T) string {
 // Reordered fields were refused with two long layouts, and the user had to find the difference.
 func TestReorderedAccIsNamed(t *testing.T) {
 	plan := computing(t, nil, "count()", "ordered_sum(a)").Plan(t)
-	err := plan.ReadsLayout(strings.Replace(plan.StateLayout, "Sum N", "N Sum", 1))
+	stored := plan.StateLayout
+	stored.Calls = slices.Clone(stored.Calls)
+	stored.Calls[1].Accumulator.FieldOrder = "N Sum"
+	err := plan.ReadsLayout(stored)
 	if !strings.Contains(fmt.Sprint(err), "reordered from {N Sum} to {Sum N}") {
 		t.Errorf("got %v", err)
 	}
@@ -280,7 +284,7 @@ func TestReorderedAccIsNamed(t *testing.T) {
 }
 
 func TestEveryChangeOfAccChangesTheLayout(t *testing.T) {
-	layouts := []string{
+	layouts := []statelayout.Accumulator{
 		layoutOfAcc[struct{ a, b int64 }](t), layoutOfAcc[struct{ b, a int64 }](t), layoutOfAcc[struct{ a, b uint64 }](t),
 		layoutOfAcc[struct{ a, b, c int64 }](t), layoutOfAcc[struct{ a int64 }](t), layoutOfAcc[int64](t), layoutOfAcc[*int64](t),
 		layoutOfAcc[[2]struct{ a, b int8 }](t), layoutOfAcc[[2]struct{ b, a int8 }](t), layoutOfAcc[[3]struct{ b, a int8 }](t),
@@ -289,10 +293,12 @@ func TestEveryChangeOfAccChangesTheLayout(t *testing.T) {
 			c    int64 `millrace:"-"`
 		}](t),
 	}
-	if slices.Sort(layouts); len(slices.Compact(slices.Clone(layouts))) != len(layouts) {
-		t.Errorf("some are equal: %q", layouts)
+	for i, layout := range layouts {
+		if slices.Contains(layouts[:i], layout) {
+			t.Errorf("two types have the layout %+v", layout)
+		}
 	}
-	if layout := computing(t, nil, "own_max(a)").Plan(t).StateLayout; !strings.Contains(layout, layoutOfAcc[map[int64]int](t)) {
+	if layout := computing(t, nil, "own_max(a)").Plan(t).StateLayout; layout.Calls[0].Accumulator != layoutOfAcc[map[int64]int](t) {
 		t.Errorf("the plan's layout is %s", layout)
 	}
 }

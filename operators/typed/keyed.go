@@ -134,7 +134,7 @@ func (v *keyedVerb[Config, Left, Right, State, Out]) plan(in operators.PlanInput
 		return nil, e
 	}
 	layout := newKeyedLayout(plan.StateLayout, core, checked)
-	plan.StateLayout, plan.ReadsLayout = layout.String(), layout.reads
+	plan.StateLayout, plan.ReadsLayout = layout.Layout, layout.reads
 	keyed.AuditFormats(plan, checked)
 	describeExpiry(plan, in, v.state.Layout() != "" && len(plan.Key[0]) > 0)
 	read := n.left.Warnings()

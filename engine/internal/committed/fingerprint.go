@@ -272,8 +272,20 @@ func (fp *Fingerprinter) describeVerb(w io.Writer, n *dsl.Node) {
 
 func describeNotes(w io.Writer, notes []operators.Note, zone string) {
 	for _, note := range notes {
-		fmt.Fprintf(w, "%q in %q\n", note.Text, cmp.Or(note.Zone, zone))
+		fmt.Fprintf(w, "%q in %q\n", encodeNote(note), cmp.Or(note.Zone, zone))
 	}
+}
+
+// encodeNote joins the fields of a note for a hash. The result is a stored format, and is never shown.
+func encodeNote(note operators.Note) string {
+	encoded := note.Text
+	if note.Name != "" {
+		encoded = note.Name + ": " + encoded
+	}
+	if note.Exact {
+		encoded += " (literals as decimals)"
+	}
+	return encoded
 }
 
 // describeConfig writes the settings that the pipeline file states. Unless wanted is nil, it writes only the settings

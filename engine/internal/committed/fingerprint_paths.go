@@ -107,7 +107,7 @@ func (fp *Fingerprinter) definitions(n *dsl.Node) map[string]string {
 				return
 			}
 			for _, note := range n.Op.After.Notes {
-				if strings.HasPrefix(note.Text, name+": ") && note.Zone != "UTC" {
+				if note.Name == name && note.Zone != "UTC" {
 					fmt.Fprintf(w, " in %q", note.Zone)
 				}
 			}

@@ -8,8 +8,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/statestore"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 )
 
 // LayoutHashes returns a hash of each operator's state format, by stable name.
@@ -26,12 +25,17 @@ func (fp *Fingerprinter) HasWholeRows(n *dsl.Node) bool {
 	if fp.loaded.Layouts == nil { // the first two releases recorded no layouts
 		return fp.loaded.Epoch > 0 && (fp.loaded.Names == nil || fp.loaded.Names.Owners(dsl.Operator)[fp.names.Of(n)] != "")
 	}
-	return fp.loaded.Layouts[fp.names.Of(n)] == layoutHash(n.Op.StateVersion, operator.WholeLayout(n.Op.StateLayout))
+	return fp.loaded.Layouts[fp.names.Of(n)] == layoutHash(n.Op.StateVersion, n.Op.StateLayout.Whole())
 }
 
-func layoutHash(version int, layout string) string {
+func layoutHash(version int, layout statelayout.Layout) string {
+	return HashOfLayout(version, layout.Encode())
+}
+
+// HashOfLayout returns the entry of Record.Layouts for an encoded layout.
+func HashOfLayout(version int, encoded string) string {
 	h := fnv.New64a()
-	fmt.Fprint(h, version, " ", layout)
+	fmt.Fprint(h, version, " ", encoded)
 	return strconv.FormatUint(h.Sum64(), 16)
 }
 
@@ -64,7 +68,7 @@ func (fp *Fingerprinter) RearrangesColumns(table, sink *dsl.Node) bool {
 	return !maps.Equal(was, now) || len(now) > 0 && slices.Equal(fp.loaded.Fingerprints.Paths[id], fp.Next.Paths[id])
 }
 
-// KeysUnder returns the TargetRecord.Keys that a table's sink had while the table's state had another layout.
-func (fp *Fingerprinter) KeysUnder(sink *dsl.Node, layout statestore.StateLayout) string {
-	return fp.targetRecord(sink, func(*dsl.Node) string { return layout.Text }).Keys
+// KeysUnder returns the TargetRecord.Keys that a table's sink had while the table's state had another encoded layout.
+func (fp *Fingerprinter) KeysUnder(sink *dsl.Node, encoded string) string {
+	return fp.targetRecord(sink, func(*dsl.Node) string { return encoded }).Keys
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -44,7 +43,7 @@ func sameTarget(now, was TargetRecord) bool {
 
 // TargetRecord returns the record that a table's sink has once its target is up to date.
 func (fp *Fingerprinter) TargetRecord(sink *dsl.Node) TargetRecord {
-	return fp.targetRecord(sink, func(table *dsl.Node) string { return table.Op.StateLayout })
+	return fp.targetRecord(sink, func(table *dsl.Node) string { return table.Op.StateLayout.Encode() })
 }
 
 func (fp *Fingerprinter) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.Node) string) TargetRecord {
@@ -55,9 +54,9 @@ func (fp *Fingerprinter) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.N
 	} else if column != "" {
 		r.Bound = "start"
 	}
-	if v := sink.Config.Values["key_format"]; sink.Verb == "topic" && v.Set {
+	if v, has := keyFormatOf(sink); v.Set {
 		r.KeyFormat = v.Sub.Get("name").Text
-	} else if sink.Verb == "topic" {
+	} else if has {
 		r.KeyFormat = "text"
 	}
 	r.Rows = digest(func(w io.Writer) {
@@ -82,11 +81,20 @@ func (fp *Fingerprinter) targetRecord(sink *dsl.Node, layoutOf func(table *dsl.N
 	return r
 }
 
-// describeKeyFormat writes the format of a topic's keys, since another format changes every key. Earlier releases have
-// recorded fingerprints without the schema registry's formats, so only TargetRecord.KeyFormat covers these formats.
+// keyFormatOf returns the setting key_format of a sink that writes to the log. has is false for any other sink.
+func keyFormatOf(sink *dsl.Node) (_ spec.Value, has bool) {
+	if sink.Sink.Topic == "" && sink.Sink.TopicPrefix == "" {
+		return spec.Value{}, false
+	}
+	v, has := sink.Config.Values["key_format"]
+	return v, has
+}
+
+// describeKeyFormat writes the format of a topic's keys, since another format changes every key. Of the schema
+// registry's formats only the name counts, which TargetRecord.KeyFormat has.
 func describeKeyFormat(w io.Writer, sink *dsl.Node) {
-	v := sink.Config.Values["key_format"]
-	if sink.Verb == "topic" && v.Set && !slices.Contains([]string{"avro", "protobuf", "json_schema"}, v.Sub.Get("name").Text) {
+	v, _ := keyFormatOf(sink)
+	if v.Set && !slices.Contains([]string{"avro", "protobuf", "json_schema"}, v.Sub.Get("name").Text) {
 		describeValue(w, v)
 	}
 }
@@ -110,8 +118,8 @@ func (fp *Fingerprinter) pathBehindResults(sink *dsl.Node) string {
 func describeSelected(w io.Writer, n *dsl.Node) {
 	var texts []string
 	for _, note := range n.Op.Notes {
-		_, text, _ := strings.Cut(note.Text, ": ")
-		texts = append(texts, text+" in "+note.Zone)
+		note.Name = ""
+		texts = append(texts, encodeNote(note)+" in "+note.Zone)
 	}
 	slices.Sort(texts)
 	fmt.Fprintf(w, "selects %q\n", texts)

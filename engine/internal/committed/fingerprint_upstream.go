@@ -43,7 +43,7 @@ func hashExpressions(operators []*dsl.Node) string {
 	var texts []string
 	for _, n := range operators {
 		for _, note := range n.Op.Notes {
-			texts = append(texts, n.Verb+" "+note.Text+"\n")
+			texts = append(texts, n.Verb+" "+encodeNote(note)+"\n")
 		}
 	}
 	slices.Sort(texts)

@@ -22,6 +22,8 @@ const LookUpTimeout = 2 * time.Second
 type Log struct {
 	// Raise converts the records of an older format. Package migrate sets it.
 	Raise Raiser
+	// RecordsOnly tells Raise that only the records of the splits topic will be used, so it need not read the changelog.
+	RecordsOnly bool
 
 	client      *client.Client
 	plan        *plan.Plan

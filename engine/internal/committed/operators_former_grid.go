@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -17,7 +18,7 @@ func (ops *OperatorProgress) loadFormerGrids(log *Recorded) {
 	ops.formerGrids = map[string]int64{}
 	for _, f := range ops.plan.Stages {
 		n := f.Head
-		if n.Op.Timing == nil || n.Op.Timing.FormerLayout == "" {
+		if n.Op.Timing == nil || n.Op.Timing.FormerLayout == nil {
 			continue
 		}
 		latest := ops.formerReach(n, &log.Epoch)
@@ -44,7 +45,7 @@ func (ops *OperatorProgress) DropFormerGrid(n *dsl.Node) {
 // formerReach returns the latest event time that an operator has processed under its former state layout, or MinTime.
 func (ops *OperatorProgress) formerReach(n *dsl.Node, last *Record) int64 {
 	as := ops.names.Of(n)
-	had := func(layout string) bool {
+	had := func(layout statelayout.Layout) bool {
 		for version := cmp.Or(n.Op.OldestState, n.Op.StateVersion); version <= n.Op.StateVersion; version++ {
 			if last.Layouts[as] == layoutHash(version, layout) {
 				return true
@@ -56,7 +57,7 @@ func (ops *OperatorProgress) formerReach(n *dsl.Node, last *Record) int64 {
 		return latest
 	}
 	// The first two releases recorded no state layouts, and had only the former layout.
-	if had(n.Op.Timing.FormerLayout) || last.Layouts == nil && (last.Names == nil || last.Names.Owners(dsl.Operator)[as] != "") {
+	if had(*n.Op.Timing.FormerLayout) || last.Layouts == nil && (last.Names == nil || last.Names.Owners(dsl.Operator)[as] != "") {
 		return ops.positions.latestEventTime(n, last)
 	}
 	return columnar.MinTime

@@ -60,7 +60,9 @@ func (rw *Rewinds) Router() *redrive.Router {
 
 // ReadEpoch returns what the splits topic says of the last epoch, without the checks of a recovery scan.
 func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
-	recorded, err := l.readSplits(ctx)
+	quick := *l
+	quick.RecordsOnly = true // callers wait only briefly, and a changelog can be huge
+	recorded, err := quick.readSplits(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 )
 
 // A version of a pipeline with another Shape can often still drain the rows that the last version has left in the
@@ -14,13 +15,13 @@ import (
 
 // TrafficOf describes what the shards of a pipeline send each other.
 func TrafficOf(p *plan.Plan) *layout.Traffic {
-	t := &layout.Traffic{Frame: shapeWith(p, describeStageFrame), Operators: map[string]layout.Receiver{}}
+	t := &layout.Traffic{Frame: FrameUnder(p, statelayout.Layout.Encode), Operators: map[string]layout.Receiver{}}
 	for _, hop := range p.Hops() {
 		t.Hops = append(t.Hops, layout.Hop{From: hop.From.Head.Name, To: hop.To.Name, Sink: hop.To.Kind == dsl.Sink})
 	}
 	for _, f := range p.Stages {
 		n := f.Head
-		r := layout.Receiver{StateLayout: p.Graph.Hide(n.Op.StateLayout), Inputs: make([][]layout.Column, len(n.Inputs))}
+		r := layout.Receiver{StateLayout: n.Op.StateLayout.EncodeHiding(p.Graph.Hide), Inputs: make([][]layout.Column, len(n.Inputs))}
 		for i, edges := range n.Inputs {
 			for _, c := range edges[0].Schema().Columns {
 				sent := layout.Column{Name: c.Name}
@@ -35,12 +36,17 @@ func TrafficOf(p *plan.Plan) *layout.Traffic {
 	return t
 }
 
-func describeStageFrame(w io.Writer, n *dsl.Node) {
+// FrameUnder returns the layout.Traffic.Frame of a pipeline, given the encoding of its state layouts.
+func FrameUnder(p *plan.Plan, encode func(statelayout.Layout) string) string {
+	return shapeWith(p, func(w io.Writer, n *dsl.Node) { describeStageFrame(w, n, encode(n.Op.StateLayout)) })
+}
+
+func describeStageFrame(w io.Writer, n *dsl.Node, stateLayout string) {
 	op := n.Op
 	fmt.Fprintf(w, "operator %q %q state %d key %q\n", n.Name, n.Verb, op.StateVersion, op.Key)
 	fmt.Fprintf(w, "positions %t before %t %t changes %v\n", op.Positions, op.Timing != nil, n.DecidesLate, op.Changes)
 	if !migratesOwnState(n) {
-		fmt.Fprintf(w, "layout %q\n", op.StateLayout)
+		fmt.Fprintf(w, "layout %q\n", stateLayout)
 	}
 	if c := op.Combine; c.BetweenWorkers() {
 		fmt.Fprintf(w, "partials %d\n", c.Version)
@@ -52,13 +58,13 @@ func describeStageFrame(w io.Writer, n *dsl.Node) {
 // take-over.
 func migratesOwnState(n *dsl.Node) bool {
 	op := n.Op
-	return op.ReadsLayout != nil && op.Combine == nil && n.Table == nil && (op.Timing == nil || op.Timing.FormerLayout == "")
+	return op.ReadsLayout != nil && op.Combine == nil && n.Table == nil && (op.Timing == nil || op.Timing.FormerLayout == nil)
 }
 
 // Refits returns how a pipeline converts the rows that a layout of another shape has left in the exchange topic, by
 // operator input. ok is false if the pipeline cannot drain that layout.
 func Refits(p *plan.Plan, sent *layout.Traffic) (_ map[plan.Input]*plan.Refit, ok bool) {
-	if sent == nil || sent.Frame != shapeWith(p, describeStageFrame) {
+	if sent == nil || sent.Frame != FrameUnder(p, statelayout.Layout.Encode) {
 		return nil, false
 	}
 	refits := map[plan.Input]*plan.Refit{}
@@ -68,7 +74,8 @@ func Refits(p *plan.Plan, sent *layout.Traffic) (_ map[plan.Input]*plan.Refit, o
 		if len(was.Inputs) != len(n.Inputs) {
 			return nil, false
 		}
-		if migratesOwnState(n) && was.StateLayout != n.Op.StateLayout && n.Op.ReadsLayout(was.StateLayout) != nil {
+		stored, err := statelayout.Decode(was.StateLayout)
+		if migratesOwnState(n) && (err != nil || !stored.Equal(n.Op.StateLayout) && n.Op.ReadsLayout(stored) != nil) {
 			return nil, false
 		}
 		for i, columns := range was.Inputs {

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -62,8 +63,7 @@ func describeNode(w io.Writer, n *dsl.Node) {
 	}
 }
 
-// describeWaits writes what moves a source's watermark besides ordinary rows. It writes nothing for `on_silence: advance`,
-// so that a worker of a release whose default that was has the same version.
+// describeWaits writes what moves a source's watermark besides ordinary rows.
 func describeWaits(w io.Writer, n *dsl.Node) {
 	t := n.EventTime
 	switch {
@@ -98,7 +98,12 @@ func describeRecord(w io.Writer, n *dsl.Node) {
 // Shape returns a hash of all that gives meaning to the rows in the exchange topic and to the shards' records. A version
 // can drain the rows that another version of the same shape has left there. So a failing expression or an error policy
 // can be changed after a crash.
-func Shape(p *plan.Plan) string { return shapeWith(p, describeStageShape) }
+func Shape(p *plan.Plan) string { return ShapeUnder(p, statelayout.Layout.Encode) }
+
+// ShapeUnder is Shape with another encoding of the state layouts.
+func ShapeUnder(p *plan.Plan, encode func(statelayout.Layout) string) string {
+	return shapeWith(p, func(w io.Writer, n *dsl.Node) { describeStageShape(w, n, encode(n.Op.StateLayout)) })
+}
 
 func shapeWith(p *plan.Plan, describeStage func(io.Writer, *dsl.Node)) string {
 	return digest(func(w io.Writer) {
@@ -119,9 +124,9 @@ func shapeWith(p *plan.Plan, describeStage func(io.Writer, *dsl.Node)) string {
 	})
 }
 
-func describeStageShape(w io.Writer, n *dsl.Node) {
+func describeStageShape(w io.Writer, n *dsl.Node, stateLayout string) {
 	op := n.Op
-	fmt.Fprintf(w, "operator %q %q state %d %q key %q needs %q\n", n.Name, n.Verb, op.StateVersion, op.StateLayout, op.Key, n.Needs)
+	fmt.Fprintf(w, "operator %q %q state %d %q key %q needs %q\n", n.Name, n.Verb, op.StateVersion, stateLayout, op.Key, n.Needs)
 	fmt.Fprintf(w, "positions %t before %t %t changes %v\n", op.Positions, op.Timing != nil, n.DecidesLate, op.Changes)
 	for _, edges := range n.Inputs {
 		describeSchema(w, edges[0].Schema())

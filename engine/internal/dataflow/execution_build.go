@@ -361,7 +361,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 
 // checkLayout fails if a keyed operator cannot read its state.
 func checkLayout(n *dsl.Node, view *statestore.View) error {
-	err := view.UpgradeLayout(cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout, n.Op.ReadsLayout)
+	err := operator.CheckLayout(n.Op, view)
 	if changed, ok := errors.AsType[*statestore.LayoutError](err); ok {
 		changed.Operator = n.Name // the user knows this name, not the stable name of the state
 		return changed

@@ -18,7 +18,7 @@ type Hop struct {
 
 // Receiver describes the state layout and the input columns of a keyed operator.
 type Receiver struct {
-	StateLayout string     `json:"state"`
+	StateLayout string     `json:"state"` // an encoded statelayout.Layout, without secrets
 	Inputs      [][]Column `json:"inputs"`
 }
 

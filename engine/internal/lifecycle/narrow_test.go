@@ -124,7 +124,7 @@ func (p pipeline) narrowed(g *dsl.Graph) *dsl.Graph {
 func narrowLayouts(p pipeline) (layouts []string) {
 	for _, n := range p.narrowed(must(p.parse())).Nodes {
 		if len(n.Inputs) > 1 {
-			layouts = append(layouts, n.Op.StateLayout)
+			layouts = append(layouts, n.Op.StateLayout.Encode())
 		}
 	}
 	return layouts

@@ -18,6 +18,7 @@ var steps = []func(context.Context, *Pipeline) error{
 	// State that was built under other rules.
 
 	// Layouts and their hashes.
+	raiseLayouts,
 
 	// What is still missing gets the hashes of the present format.
 }

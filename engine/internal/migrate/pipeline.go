@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/kafka/client"
-	"github.com/millrace/millrace/statestore"
 )
 
 // Pipeline is what a pipeline has stored, on its way to the present format. The steps change it in place.
@@ -26,8 +23,8 @@ type Pipeline struct {
 
 	log       *committed.Log
 	stored    committed.Records
-	names     committed.StableNames             // of the present file's nodes; set by addNames
-	layouts   map[string]statestore.StateLayout // see StoredLayouts
+	names     committed.StableNames              // of the present file's nodes; set by addNames
+	layouts   map[string]map[int32]*layoutRecord // by stable name and partition; see readLayouts
 	changelog []committed.ChangelogRecord
 	warnings  []string
 }
@@ -74,30 +71,6 @@ func (p *Pipeline) Epoch() (*committed.Epoch, error) {
 	last := committed.NewEpoch(p.Plan)
 	_, err = last.Load(recorded)
 	return last, err
-}
-
-// StoredLayouts returns the layout of each state in the changelog, by stable name. The first call reads the whole
-// changelog.
-func (p *Pipeline) StoredLayouts(ctx context.Context) (map[string]statestore.StateLayout, error) {
-	if p.layouts != nil {
-		return p.layouts, nil
-	}
-	layouts, topic := map[string]statestore.StateLayout{}, p.Plan.ChangelogTopic()
-	partitions, err := p.log.Partitions(ctx, topic)
-	if err == nil {
-		err = p.log.ReadTopic(ctx, topic, make([]int64, partitions), func(_ int32, key, value []byte) error {
-			as, own, err := statestore.Owner(key)
-			if err == nil && !own && value != nil {
-				layouts[as], err = statestore.ReadLayout(value)
-			}
-			return err
-		})
-	}
-	if err != nil && !errors.Is(err, client.ErrUnknownTopic) {
-		return nil, fmt.Errorf("read the layouts in topic %s: %w", topic, err)
-	}
-	p.layouts = layouts
-	return layouts, nil
 }
 
 // Append adds a record to the changelog, in the migration's transaction. It retains key and value.

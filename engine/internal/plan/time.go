@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -138,7 +139,7 @@ func FiltersByClock(n *dsl.Node) bool { return n.Op != nil && n.Op.ReadsClock &&
 // FirstKept returns the earliest event time of the stream's rows that a filter on now() still holds at the time now,
 // given the layout of its state. It returns MinTime for any other operator, and if the filter has no bound on the event
 // time.
-func FirstKept(n *dsl.Node, layout string, now int64) int64 {
+func FirstKept(n *dsl.Node, layout statelayout.Layout, now int64) int64 {
 	first := columnar.MinTime
 	if !FiltersByClock(n) || IsTableInput(n, 0) {
 		return first

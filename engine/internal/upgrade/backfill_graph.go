@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/statestore"
 )
 
 // backfillGraph is the graph that computes the state of some operators again.
@@ -46,7 +46,7 @@ func (p *planner) backfillOf(rebuilt, reloaded []*dsl.Node, listed ...*dsl.Node)
 // oldState returns the stored state from which a backfill can take rows. For a rewind there is no such state, since its
 // planner does not scan the changelog.
 func (p *planner) oldState() oldState {
-	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statestore.StateLayout{}, map[*dsl.Node]bool{}, p.lacks}
+	old := oldState{p.last, &p.Recorded.Epoch, map[*dsl.Node]statelayout.Stored{}, map[*dsl.Node]bool{}, p.lacks}
 	for _, f := range p.plan.Stages {
 		n, as := f.Head, p.last.Names.Of(f.Head)
 		if s := p.stored[as]; s != nil && s.layout != nil && !p.changelogLost() && p.past.existed(n) && !p.past.interrupted(n) {

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	_ "github.com/millrace/millrace/operators/builtin"
-	"github.com/millrace/millrace/statestore"
 )
 
 // suppliedSources are the sources of the pipelines here. One is left out unless an operator reads it.
@@ -73,11 +73,11 @@ func (e suppliedEdit) load(t *testing.T) (*plan.Plan, oldState) {
 		f.Paths, f.Columns = nil, nil
 		f.Streams = nil
 	}
-	old := oldState{last: last, recorded: &log.Epoch, layouts: map[*dsl.Node]statestore.StateLayout{}}
+	old := oldState{last: last, recorded: &log.Epoch, layouts: map[*dsl.Node]statelayout.Stored{}}
 	for _, f := range was.Stages {
 		log.Epoch.UpstreamHashes[f.Head.Name] = committed.UpstreamHash(was.Graph, f.Head)
 		for _, n := range suppliedNodes(is, f.Head.Name) {
-			old.layouts[n] = statestore.StateLayout{Version: f.Head.Op.StateVersion, Text: f.Head.Op.StateLayout}
+			old.layouts[n] = statelayout.Stored{Version: f.Head.Op.StateVersion, Layout: f.Head.Op.StateLayout}
 		}
 	}
 	if _, err := last.Load(log); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/statestore"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 )
 
 // A backfill replays only what no state has. A reader of a table must end up with exactly the rows that the table will
@@ -67,8 +67,8 @@ type inputs struct {
 type oldState struct {
 	last     *committed.Epoch
 	recorded *committed.Record
-	layouts  map[*dsl.Node]statestore.StateLayout // for each operator whose stored state can be read
-	doubted  map[*dsl.Node]bool                   // operators that may lack rows, and sources whose tables may
+	layouts  map[*dsl.Node]statelayout.Stored // for each operator whose stored state can be read
+	doubted  map[*dsl.Node]bool               // operators that may lack rows, and sources whose tables may
 	lacks    map[*dsl.Node]*heldLack
 }
 

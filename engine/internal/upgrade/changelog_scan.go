@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/maphash"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -12,7 +13,7 @@ import (
 // storedState summarizes one operator's records in the changelog.
 type storedState struct {
 	keys   map[uint64]struct{} // the hashes of the live keys
-	layout *statestore.StateLayout
+	layout *statelayout.Stored
 	// overflowed is set once MaxEntries keys were live. Later tombstones may delete all counted keys and leave other
 	// keys, so the state then never counts as empty.
 	overflowed bool
@@ -55,8 +56,7 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 		h := maphash.Bytes(seed, key) + uint64(partition)
 		switch {
 		case !own && value != nil:
-			layout, err := statestore.ReadLayout(value)
-			s.layout = &layout
+			s.layout, err = readLayout(value)
 			return err
 		case s.overflowed:
 		case value == nil:
@@ -78,4 +78,14 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 		}
 	}
 	return p.finishAudits(ctx, audits, n)
+}
+
+// readLayout decodes the value of a layout record in the changelog.
+func readLayout(value []byte) (*statelayout.Stored, error) {
+	record, err := statestore.ReadLayout(value)
+	if err != nil {
+		return nil, err
+	}
+	layout, err := statelayout.Decode(record.Text)
+	return &statelayout.Stored{Version: record.Version, Layout: layout}, err
 }

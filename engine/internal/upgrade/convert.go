@@ -130,7 +130,7 @@ func (c *conversion) convertTask(ctx context.Context, name string, from, to, rep
 		return context.Cause(ctx)
 	}
 	op := c.node.Op
-	if err := views.To.CheckLayout(op.StateVersion, op.StateLayout); err != nil {
+	if err := views.To.CheckLayout(op.StateVersion, op.StateLayout.Encode()); err != nil {
 		return 0, err
 	}
 	lack, err := operator.CallStateOf(op).EditOf(c.stored).Convert(views)

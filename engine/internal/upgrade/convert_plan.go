@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/statestore"
 )
 
 // An aggregate keeps separate state for each call, that is, for each aggregate function with its arguments. If only the
@@ -24,7 +24,7 @@ import (
 // conversion is the plan for one aggregate.
 type conversion struct {
 	node   *dsl.Node
-	stored statestore.StateLayout
+	stored statelayout.Stored
 	edit   operator.CallEdit
 	added  []operator.Call // the new calls, which lack earlier rows unless a replay supplies them
 
@@ -324,7 +324,7 @@ func (c *sinkChange) adaptToColumns(p *planner, operators []OperatorState) (reop
 	if i >= 0 {
 		converted := operators[i].conversion
 		c.edited = converted.edit.ChangesResults()
-		if c.was.Keys == p.last.Fingerprints.KeysUnder(c.sink, converted.stored) {
+		if c.was.Keys == p.last.Fingerprints.KeysUnder(c.sink, converted.stored.Encode()) {
 			c.was.Keys = c.now.Keys
 		}
 	}
@@ -341,7 +341,7 @@ func (c *sinkChange) onlyColumns(p *planner, operators []OperatorState) *convers
 	}
 	edit := operators[i].conversion
 	direct := !slices.ContainsFunc(plan.PathTo(c.sink.Inputs[0][0]).Edges[1:], func(e dsl.Edge) bool { return !strings.HasPrefix(e.From.Name, c.table.Name+".") })
-	if !direct || c.was.Rows == committed.Refreshing || c.was.Keys != p.last.Fingerprints.KeysUnder(c.sink, edit.stored) {
+	if !direct || c.was.Rows == committed.Refreshing || c.was.Keys != p.last.Fingerprints.KeysUnder(c.sink, edit.stored.Encode()) {
 		return nil
 	}
 	return edit

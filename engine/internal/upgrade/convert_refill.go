@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/statestore"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 )
 
 // A join of tables can store only the columns that are read; see operator.Narrower. If it needs other columns, as after
@@ -21,9 +21,9 @@ import (
 
 // planRefill plans the refill of an operator whose layout differs only in its columns. It returns why that is
 // impossible, or "".
-func planRefill(p *planner, s *OperatorState, layout *statestore.StateLayout) string {
+func planRefill(p *planner, s *OperatorState, layout *statelayout.Stored) string {
 	n := s.node
-	if layout == nil || s.Entries == 0 || layout.Text == n.Op.StateLayout || !sameRows(layout.Text, n.Op.StateLayout) {
+	if layout == nil || s.Entries == 0 || layout.Equal(n.Op.StateLayout) || !sameRows(layout.Layout, n.Op.StateLayout) {
 		return ""
 	}
 	graph := newBackfillGraph(inputs{plan: p.plan, oldState: p.oldState(), rebuilt: []*dsl.Node{n}, refilled: n}, nil)
@@ -38,7 +38,7 @@ func planRefill(p *planner, s *OperatorState, layout *statestore.StateLayout) st
 }
 
 // sameRows reports whether two layouts differ at most in the columns that a join stores.
-func sameRows(a, b string) bool { return operator.WholeLayout(a) == operator.WholeLayout(b) }
+func sameRows(a, b statelayout.Layout) bool { return a.Whole().Equal(b.Whole()) }
 
 // refillFeed decides the feed of an input of the refilled join. If the join has stored all needed columns of that
 // input, it keeps those rows, even if the operators upstream were edited.

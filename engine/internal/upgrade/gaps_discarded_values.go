@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -42,7 +42,11 @@ func discardOf(p past, c *conversion) discard {
 		return discard{}
 	}
 	removed, added := c.edit.Removed(), c.edit.Added()
-	d := discard{text: "the values of " + strings.Join(removed, ", ") + " are discarded from its state"}
+	var texts []string
+	for _, call := range removed {
+		texts = append(texts, call.String())
+	}
+	d := discard{text: "the values of " + strings.Join(texts, ", ") + " are discarded from its state"}
 	as := p.last.Names.Of(c.node)
 	recorded := cmp.Or(p.recorded.Epoch.Fingerprints, &committed.Fingerprints{})
 	was, now := recorded.Columns[as], p.last.Fingerprints.Next.Columns[as]
@@ -52,8 +56,7 @@ func discardOf(p past, c *conversion) discard {
 		return d
 	}
 	for _, call := range added {
-		function, _, _ := strings.Cut(call.ID, "(")
-		d.replaced = d.replaced || slices.ContainsFunc(removed, func(text string) bool { return strings.HasPrefix(text, function+"(") })
+		d.replaced = d.replaced || slices.ContainsFunc(removed, func(old statelayout.Call) bool { return old.Function == call.Function })
 	}
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(was)) {
@@ -96,7 +99,7 @@ func (r *rebuildPlanner) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps
 	if s.Entries == 0 || r.p.stored[s.stableName].layout == nil || !plan.Windowed(n) && !HasCalls(n) && !plan.FiltersByClock(n) {
 		return nil
 	}
-	needed := formerlyNeeded(r.p.past, n, r.p.stored[s.stableName].layout.Text, b.firstAccepted(n))
+	needed := formerlyNeeded(r.p.past, n, r.p.stored[s.stableName].layout.Layout, b.firstAccepted(n))
 	if needed == columnar.MaxTime {
 		return nil
 	}
@@ -113,22 +116,22 @@ func (r *rebuildPlanner) gapsOfFormerWindows(b *backfillPlan, n *dsl.Node) (gaps
 // formerlyNeeded returns the earliest event time of the input on which stored state with the given layout depends. It
 // returns MaxTime if the edited operator still needs as much input. open is the earliest event time that the operator
 // accepts.
-func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
-	if layout == n.Op.StateLayout {
+func formerlyNeeded(p past, n *dsl.Node, layout statelayout.Layout, open int64) int64 {
+	if layout.Equal(n.Op.StateLayout) {
 		return columnar.MaxTime
 	}
 	if plan.FiltersByClock(n) {
 		return firstKept(n, layout)
 	}
 	if plan.DropsFinalWindows(n) {
-		if key := operator.LayoutGroups(layout); p.last.Operators.HasForgotten(n) || len(key) > 0 && strings.Contains(key[0], "window_") {
+		if p.last.Operators.HasForgotten(n) || slices.ContainsFunc(layout.Input(0).Key, isWindowBound) {
 			return columnar.MaxTime
 		}
 		return columnar.MinTime
 	}
 	reach, bounded := reachOfLayout(layout)
 	switch timing := n.Op.Timing; {
-	case timing == nil || timing.Grid != "" && strings.Contains(layout, "} "+timing.Grid+" "):
+	case timing == nil || timing.Grid != "" && layout.Window == n.Op.StateLayout.Window:
 		return columnar.MaxTime
 	case !bounded:
 		return columnar.MinTime
@@ -138,21 +141,26 @@ func formerlyNeeded(p past, n *dsl.Node, layout string, open int64) int64 {
 	return eventtime.Sub(open, reach)
 }
 
-// layoutWindow finds the kind and the length of a window in a state layout, which is the same text in every release.
-var layoutWindow = regexp.MustCompile(`^join \{|\} (?:tumbling|windows of the input|next |(?:hopping|cumulative|last) (\S+))`)
+// isWindowBound reports whether a key's column is, or is computed from, a bound of the input's windows.
+func isWindowBound(c statelayout.Column) bool {
+	return strings.Contains(c.Name, "window_") || strings.Contains(c.Formula.Text, "window_")
+}
 
 // reachOfLayout returns the greatest age of the rows in state with the given layout, in microseconds before the
 // earliest event time that the operator accepts. bounded is false if the rows can have any age.
-func reachOfLayout(layout string) (reach int64, bounded bool) {
-	found := layoutWindow.FindStringSubmatch(layout)
-	if found == nil || found[1] == "" {
-		return 0, found != nil
-	}
-	length, err := calendar.ParsePeriod(found[1])
-	if err != nil { // it is unlimited
+func reachOfLayout(layout statelayout.Layout) (reach int64, bounded bool) {
+	w := layout.Window
+	switch {
+	case w.Corrected:
+		return 0, false
+	case layout.JoinsTable(), w.Kind == statelayout.Interval, w.Kind == statelayout.Tumbling, w.Kind == statelayout.OfInput, w.Kind == statelayout.Next:
+		return 0, true
+	case w.Kind == statelayout.Cumulative:
+		w.Size = w.Grid.Length
+	case w.Kind != statelayout.Hopping && w.Kind != statelayout.Last:
 		return 0, false
 	}
-	grid, err := calendar.NewGrid(length, calendar.Period{}, time.UTC)
+	grid, err := calendar.NewGrid(w.Size.Calendar(), calendar.Period{}, time.UTC)
 	if err != nil {
 		return 0, false
 	}
@@ -168,7 +176,7 @@ func (r *rebuildPlanner) isOnlyCopy(ctx context.Context, s *OperatorState) (bool
 	if recorded == nil || recorded.Parts[s.stableName] == "" || layout == nil {
 		return false, nil
 	}
-	if _, bounded := reachOfLayout(layout.Text); bounded {
+	if _, bounded := reachOfLayout(layout.Layout); bounded {
 		return false, nil
 	}
 	for name := range committed.RemovedSources(p.Recorded, p.last.Names.StableNames) {

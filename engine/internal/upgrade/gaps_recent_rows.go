@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 )
 
 // Two kinds of operator need only recent input, so an older gap does not harm them. A filter by the clock, whose
@@ -19,7 +20,7 @@ import (
 // convert_late_calls.go.
 
 // firstKept returns plan.FirstKept for the present time, which is the time by which a backfill filters its rows.
-func firstKept(n *dsl.Node, layout string) int64 {
+func firstKept(n *dsl.Node, layout statelayout.Layout) int64 {
 	return plan.FirstKept(n, layout, time.Now().UnixMicro())
 }
 
@@ -36,7 +37,7 @@ func (b *backfillPlan) replaysKeptRows(n *dsl.Node) bool {
 	at, known := b.finder.past.last.Operators.EmittedBy(n)
 	layout, hasState := b.graph.layouts[n]
 	return plan.FiltersByClock(n) && known && hasState && len(b.unreadable(n)) == 0 &&
-		reachOf(b.allGapsOf(n)) < plan.FirstKept(n, layout.Text, at)
+		reachOf(b.allGapsOf(n)) < plan.FirstKept(n, layout.Layout, at)
 }
 
 // keepsRecentRows reports whether an operator is a filter by the clock that gets its own rows in place of its stream.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/statestore"
 )
 
 // This file is the first step of a plan. It compares each keyed operator with its stored state, and classifies the
@@ -120,10 +120,10 @@ func (s *OperatorState) set(c change, reason string) {
 }
 
 // compareState finds out whether an operator can use the state that the changelog has for it.
-func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) {
+func compareState(p *planner, s *OperatorState, layout *statelayout.Stored) {
 	n, lack := s.node, p.lacks[s.node]
 	why := whyUnreadable(n.Op, layout)
-	if why != "" && n.PartOf != "" && layout.Version == n.Op.StateVersion { // the layouts are generated text
+	if why != "" && n.PartOf != "" && layout.Version == n.Op.StateVersion { // the layouts name generated columns
 		why = "its keys, its window, its condition or the columns that it stores have changed"
 	}
 	if why == "" && lack != nil && !lack.Optional {
@@ -152,9 +152,9 @@ func compareState(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 }
 
 // describeKept sets the fate and the reason for state that fits, if the plan has something to report about it.
-func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) {
+func describeKept(p *planner, s *OperatorState, layout *statelayout.Stored) {
 	n := s.node
-	if layout != nil && (layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout) {
+	if layout != nil && (layout.Version < n.Op.StateVersion || !layout.Equal(n.Op.StateLayout)) {
 		s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
 	}
 	if s.Fate == StateMigrated && plan.FiltersByClock(n) {
@@ -163,7 +163,7 @@ func describeKept(p *planner, s *OperatorState, layout *statestore.StateLayout) 
 	if s.refill != nil {
 		s.Reason = "it stores other columns now; the run takes them from the state of its tables"
 	}
-	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != "" && layout.Text == t.FormerLayout {
+	if t := n.Op.Timing; layout != nil && t != nil && t.FormerLayout != nil && layout.Equal(*t.FormerLayout) {
 		s.Reason = "its open windows finish on their old grid, and later ones follow the zone"
 	}
 	was := p.Recorded.Epoch.Names.Owners(dsl.Operator)[s.stableName]
@@ -215,15 +215,15 @@ func addLosses(p *planner, s *OperatorState) {
 
 // whyUnreadable returns why an operator cannot read stored state. It returns "" if the operator can, possibly after a
 // refill.
-func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
+func whyUnreadable(op *operators.Plan, stored *statelayout.Stored) string {
 	if stored == nil {
 		return ""
 	}
-	if !sameRows(stored.Text, op.StateLayout) {
+	if !sameRows(stored.Layout, op.StateLayout) {
 		if op.ReadsLayout == nil {
-			return fmt.Sprintf("its state has layout %q, and it now needs %q", stored.Text, op.StateLayout)
+			return op.StateLayout.Mismatch(stored.Layout).Error()
 		}
-		if err := op.ReadsLayout(stored.Text); err != nil {
+		if err := op.ReadsLayout(stored.Layout); err != nil {
 			return err.Error()
 		}
 	}

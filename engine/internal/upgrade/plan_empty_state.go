@@ -2,20 +2,16 @@ package upgrade
 
 import (
 	"cmp"
-	"regexp"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Empty state usually fits any edit. But state is also empty once an operator has emitted all its windows, and a longer
 // window or a total needs the rows of those windows again.
-
-// layoutSpan finds the part of a state layout that says for how long rows count. No other record has that of a former version.
-var layoutSpan = regexp.MustCompile(`\} (?:(?:tumbling|cumulative|hopping (?P<size>\S+) by) (?P<pane>\S+)(?: offset (?P<offset>\S+))?(?: zone (?P<zone>\S+))?` +
-	`|(?:session|last|within|on) (?P<before>-?[\d.]+[^\d\s.][^\s:,]*)(?: before and (?P<after>\S+))?|next )`)
 
 // needsEmittedRows reports whether an operator has empty state, and an edited window that can reach back to rows which the
 // former window has dropped. Empty state proves that no row came in the time that the former window still covers.
@@ -25,34 +21,41 @@ func (p *planner) needsEmittedRows(n *dsl.Node) bool {
 	if !known || open == columnar.MinTime || stored == nil || stored.layout == nil || stored.entries() > 0 || !p.last.Fingerprints.LayoutChanged(n) {
 		return false
 	}
-	held, needed := firstHeld(stored.layout.Text, open), firstHeld(n.Op.StateLayout, open)
+	held, needed := firstHeld(stored.layout.Window, open), firstHeld(n.Op.StateLayout.Window, open)
 	lacks := func(side int) bool { return needed[side] < held[side] && needed[side] <= p.past.highestEventTime(n) }
 	return rowsAffectLaterResults(n) && whyUnreadable(n.Op, stored.layout) != "" && (lacks(0) || lacks(1))
 }
 
-// firstHeld returns the earliest event time of the rows that still count in state of a layout, when the operator accepts rows
+// firstHeld returns the earliest event time of the rows that still count in state with a window, when the operator accepts rows
 // from open on. The two times differ only for the sides of a join. They are MinTime if rows count without a limit in time.
-func firstHeld(layout string, open int64) [2]int64 {
-	found := layoutSpan.FindStringSubmatch(layout)
-	if found == nil {
-		return [2]int64{columnar.MinTime, columnar.MinTime}
+func firstHeld(w statelayout.Window, open int64) [2]int64 {
+	back := func(p statelayout.Period) int64 { return eventtime.Sub(open, max(p.Count, 0)) }
+	first := columnar.MinTime
+	if w.Corrected {
+		return [2]int64{first, first}
 	}
-	text := func(name string) string { return found[layoutSpan.SubexpIndex(name)] }
-	period := func(text string) calendar.Period {
-		p, _ := calendar.ParsePeriod(text) // zero for a part that is absent
-		return p
+	switch w.Kind {
+	case statelayout.Interval:
+		return [2]int64{back(w.Before), back(w.After)}
+	case statelayout.Session, statelayout.Last, statelayout.Within, statelayout.Next:
+		first = back(w.Size)
+	case statelayout.Tumbling, statelayout.Hopping, statelayout.Cumulative:
+		first = firstOpenStart(w, open)
 	}
-	pane := period(text("pane"))
-	zone, _ := calendar.Zone(cmp.Or(text("zone"), "UTC"))
-	if text("zone") != "" && pane.Unit == calendar.Elapsed {
+	return [2]int64{first, first}
+}
+
+// firstOpenStart returns the start of the first fixed window that contains open.
+func firstOpenStart(w statelayout.Window, open int64) int64 {
+	pane := w.Grid.Length.Calendar()
+	zone, _ := calendar.Zone(cmp.Or(w.Grid.Zone, "UTC"))
+	if w.Grid.Zone != "" && pane.Unit == calendar.Elapsed {
 		pane.Unit = calendar.Wall
 	}
-	grid, err := calendar.NewGrid(pane, period(text("offset")), zone)
-	if err != nil { // no fixed windows
-		back := func(bound string) int64 { return eventtime.Sub(open, max(period(bound).In(nil).Count, 0)) }
-		return [2]int64{back(text("before")), back(cmp.Or(text("after"), text("before")))}
+	grid, err := calendar.NewGrid(pane, w.Grid.Offset.Calendar(), zone)
+	if err != nil {
+		return open
 	}
-	panes := max(period(text("size")).In(nil).Count/pane.In(nil).Count, 1)
-	start := grid.End(grid.Next(grid.At(open).Label, -panes))
-	return [2]int64{start, start}
+	panes := max(w.Size.Calendar().In(nil).Count/pane.In(nil).Count, 1)
+	return grid.End(grid.Next(grid.At(open).Label, -panes))
 }

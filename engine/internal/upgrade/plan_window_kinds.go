@@ -2,20 +2,17 @@ package upgrade
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 )
 
 // A bound in a source decides whether the windows downstream are final or corrected. Neither kind can use the state of
 // the other, and the readers of their results must treat them differently. So a change of kind always needs a flag, even
 // if the state is empty. refresh_window_kinds.go decides what becomes of the results in the sinks.
-
-// layoutKind finds the kind of an aggregate's windows in its state layout.
-var layoutKind = regexp.MustCompile(`^by \{.*?\} (corrected )?(?:tumbling|hopping|cumulative|session) .* compute `)
 
 // changesKind reports whether an operator had final windows and now has corrected ones, or the reverse.
 func (p *planner) changesKind(n *dsl.Node) bool {
@@ -26,8 +23,9 @@ func (p *planner) changesKind(n *dsl.Node) bool {
 	if stored == nil || stored.layout == nil {
 		return false
 	}
-	found := layoutKind.FindStringSubmatch(stored.layout.Text)
-	return found != nil && (found[1] == "") == (n.Op.Corrected != nil)
+	was := stored.layout.Window
+	canChange := []statelayout.WindowKind{statelayout.Tumbling, statelayout.Hopping, statelayout.Cumulative, statelayout.Session}
+	return stored.layout.Kind == statelayout.Aggregate && slices.Contains(canChange, was.Kind) && was.Corrected != (n.Op.Corrected != nil)
 }
 
 // changedKindBefore returns the first operator upstream of a node for which changesKind holds, or nil.

@@ -12,10 +12,10 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/kafka/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/statestore"
 )
 
 // daysRead is how many rows each topic of a life has. The row at offset i is of noon on day i of 2026.
@@ -29,10 +29,11 @@ type life struct {
 	records map[string][]byte       // of the splits topic
 	stored  map[string]*storedState // by stable name
 	trimmed map[string]int64        // the start of each topic
+	reword  func(string) string     // unless nil, it changes each Plan.Keeps
 }
 
 func newLife(t *testing.T) *life {
-	return &life{t, map[string][]byte{}, map[string]*storedState{}, map[string]int64{}}
+	return &life{t, map[string][]byte{}, map[string]*storedState{}, map[string]int64{}, nil}
 }
 
 // Append implements committed.Writer.
@@ -56,6 +57,11 @@ func (l *life) planner(file, flags string) *planner {
 	l.t.Helper()
 	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
 	l.must(err)
+	for _, n := range g.Nodes {
+		if n.Op != nil && l.reword != nil {
+			n.Op.Keeps = l.reword(n.Op.Keeps)
+		}
+	}
 	found := &committed.RecoveryScan{Recorded: committed.NewRecorded()}
 	for key, value := range l.records {
 		l.must(found.Recorded.Apply(0, []byte(key), value))
@@ -125,7 +131,7 @@ func (l *life) run(file string) {
 		n := f.Head
 		watermarks[n] = noon(daysRead - 1)
 		if !n.Op.Regroups {
-			layout := &statestore.StateLayout{Version: n.Op.StateVersion, Text: n.Op.StateLayout}
+			layout := &statelayout.Stored{Version: n.Op.StateVersion, Layout: n.Op.StateLayout}
 			l.stored[p.last.Names.Of(n)] = &storedState{keys: map[uint64]struct{}{0: {}}, layout: layout}
 		}
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
@@ -61,6 +62,8 @@ func Lacking(entry string) string { return entry + "_lacks_rows" }
 type Call struct {
 	// ID identifies its state. It does not depend on spelling, and calls that can share their state have the same.
 	ID string
+	// Function names the aggregate function, or the state that it shares with other functions.
+	Function string
 	// Entries names the columns of the file that are computed from it.
 	Entries []string
 	Late    LateRule
@@ -75,7 +78,7 @@ type ByColumn interface {
 type CallState interface {
 	Calls() []Call
 	// EditOf returns the edit that leads from a stored layout to the present one, or nil if more than the calls differ.
-	EditOf(stored statestore.StateLayout) CallEdit
+	EditOf(stored statelayout.Stored) CallEdit
 }
 
 // CallStateOf returns the CallState of a planned operator, or nil if it does not implement ByColumn.
@@ -94,8 +97,8 @@ func CallStateOf(p *operators.Plan) CallState {
 type CallEdit interface {
 	// Added returns the calls for which the stored state has nothing.
 	Added() []Call
-	// Removed describes the stored calls whose state is discarded.
-	Removed() []string
+	// Removed returns the stored calls whose state is discarded.
+	Removed() []statelayout.Call
 	// ChangesResults reports whether the operator now emits other rows, names aside.
 	ChangesResults() bool
 	// FormerNotes returns the operators.Plan.Notes of the version that wrote the state, as far as its layout tells.

@@ -31,12 +31,4 @@
 //   - Before FlushEpoch: [ClockReader] and [ChangeHolder].
 //   - After FlushEpoch: [Retractor], [Forgetter] and [Migrator].
 //   - To answer a query by key: [TableHolder].
-//
-// # Texts that are stored formats
-//
-// Two fields of operators.Plan look like prose, but rewording either one changes a format:
-//
-//   - Notes are hashed into the stored fingerprints. With other words, an unchanged pipeline counts as edited.
-//   - StateLayout is stored and compared. [SplitLayout], [LayoutGroups], [Lister] and [CallState] also parse it again,
-//     including the layouts that earlier releases wrote.
 package operator

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -14,7 +15,7 @@ import (
 type Lister interface {
 	// StoredRows describes what state of a layout holds of an input. It returns nil if that is not enough for this
 	// operator, or if it does not know the layout. The operator need not be open.
-	StoredRows(layout statestore.StateLayout, input int) *StoredRows
+	StoredRows(layout statelayout.Stored, input int) *StoredRows
 }
 
 // StoredRows are the rows that state holds of an input.

@@ -130,7 +130,7 @@ func Plan(in operators.PlanInput, s Service) (*operators.Plan, error) {
 		}
 	}
 	for _, a := range s.Args {
-		plan.Notes = append(plan.Notes, operators.Note{Text: "argument: " + a.Text(), Mode: string(a.Mode()), Zone: cmp.Or(a.Zone(), "UTC")})
+		plan.Notes = append(plan.Notes, operators.Note{Name: "argument", Text: a.Text(), Mode: string(a.Mode()), Zone: cmp.Or(a.Zone(), "UTC")})
 	}
 	return plan, nil
 }

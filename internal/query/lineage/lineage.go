@@ -146,10 +146,7 @@ func (cs Columns) addComputed(n *dsl.Node, in Columns) {
 	for _, column := range n.Schema.Columns {
 		object, _, _ := strings.Cut(column.Name, ".")
 		for _, note := range n.Op.Notes {
-			text, ok := strings.CutPrefix(note.Text, column.Name+": ")
-			if !ok {
-				text, ok = strings.CutPrefix(note.Text, object+": ")
-			}
+			text, ok := note.Text, note.Name == column.Name || note.Name == object
 			switch _, copied := cs[column.Name]; {
 			case !ok || copied || n.Op.Key != nil || n.Op.PassesThrough:
 			case isTime(n.Schema, column.Name):

@@ -92,8 +92,8 @@ func (cs Columns) addWindows(n *dsl.Node) {
 	if timing == nil || timing.Grid == "" || config == nil {
 		return
 	}
-	window := config.Values
-	w := Windows{Step: window["tumbling"].Text, Offset: window["offset"].Text, Zone: window["zone"].Zone.String(), LocalHours: strings.Contains(timing.Grid, " zone ")}
+	window, layout := config.Values, n.Op.StateLayout.Window
+	w := Windows{Step: window["tumbling"].Text, Offset: window["offset"].Text, Zone: window["zone"].Zone.String(), LocalHours: layout.Grid.Zone != "" || layout.Step.Zone != ""}
 	if v := window["cumulative"]; v.Set {
 		w.Step, w.Cumulative = v.Sub.Values["size"].Text, true
 	}

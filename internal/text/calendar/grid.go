@@ -21,7 +21,8 @@ import (
 // A Grid can be used by several goroutines.
 type Grid struct {
 	zone *time.Location
-	name string
+	// length and offset are the settings in their simplest form.
+	length, offset Period
 
 	// One of these is set: microseconds of elapsed time, of wall time, or months.
 	step, wall, months int64
@@ -65,21 +66,16 @@ func NewGrid(period, offset Period, zone *time.Location) (*Grid, error) {
 		if period.Unit == Weeks {
 			g.phase = FloorMod(g.shift+monday*Day, g.step)
 		}
-		g.name, offset = length.String(), Period{g.phase, Elapsed}
+		offset = Period{g.phase, Elapsed}
 	case Days, Wall:
-		g.wall, g.name = length.shortest(), period.String()
+		g.wall, length = length.shortest(), period
 		if period.Unit == Weeks {
 			g.phase = monday * Day
 		}
 	case Months:
-		g.months, g.name = length.Count, length.String()
+		g.months = length.Count
 	}
-	if offset.Count > 0 {
-		g.name += " offset " + offset.String()
-	}
-	if g.step == 0 {
-		g.name += " zone " + zone.String()
-	}
+	g.length, g.offset = length, offset
 	return g, nil
 }
 
@@ -94,8 +90,29 @@ func (p Period) shortest() int64 {
 	return p.Count
 }
 
-// String describes exactly the settings that determine the intervals.
-func (g *Grid) String() string { return g.name }
+// Settings returns exactly the settings that determine the intervals. zone is empty for intervals of elapsed time.
+func (g *Grid) Settings() (length, offset Period, zone string) {
+	if g.offset.Count > 0 {
+		offset = g.offset
+	}
+	if g.step == 0 {
+		zone = g.zone.String()
+	}
+	return g.length, offset, zone
+}
+
+// String joins the Settings.
+func (g *Grid) String() string {
+	length, offset, zone := g.Settings()
+	text := length.String()
+	if offset.Count > 0 {
+		text += " offset " + offset.String()
+	}
+	if zone != "" {
+		text += " zone " + zone
+	}
+	return text
+}
 
 // Longest returns an upper bound on an interval's length.
 func (g *Grid) Longest() int64 {

@@ -12,7 +12,7 @@ func LocalHours(utc *Grid, zone *time.Location) *Grid {
 	if utc.step == 0 || offsetsAreMultiples(zone, utc.step) {
 		return nil
 	}
-	return &Grid{zone: zone, name: utc.name + " zone " + zone.String(), wall: utc.step, shift: utc.phase, about: utc.step, utc: utc}
+	return &Grid{zone: zone, length: utc.length, offset: utc.offset, wall: utc.step, shift: utc.phase, about: utc.step, utc: utc}
 }
 
 // offsetsAreMultiples reports whether step divides all offsets of a zone, from 1970 until its rules repeat.

@@ -15,7 +15,7 @@ import (
 // An Excerpt is what an expression needs of the list of collect or collect_distinct. The call then gives a list of at
 // most one value, from which the expression computes the same result, at a cost that does not depend on the group's size.
 //
-// An excerpt is one of the following words, and then its arguments. State layouts contain that text.
+// An excerpt is one of the following words, and then its arguments. State layouts list these words.
 type Excerpt string
 
 // The kinds of excerpts.
@@ -31,6 +31,9 @@ const (
 func (e Excerpt) With(args ...string) Excerpt {
 	return Excerpt(strings.Join(append([]string{string(e)}, args...), " "))
 }
+
+// Words returns the kind of the excerpt, and then its arguments.
+func (e Excerpt) Words() []string { return strings.Fields(string(e)) }
 
 // Merges reports whether groups with the excerpt can merge. The others need a Finalizer.
 func (e Excerpt) Merges() bool { return strings.HasPrefix(string(e), string(FirstExcerpt)) }

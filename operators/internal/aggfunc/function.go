@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -174,9 +175,9 @@ type Plan struct {
 	Final *Plan
 	// Shared names state that calls with the same Shared and arguments have in common.
 	Shared string
-	// Layout describes the state, where the function's name and arguments do not determine it.
-	Layout string
-	New    func(Location) Accumulator
+	// Accumulator describes the state, where the function's name and arguments do not determine it.
+	Accumulator statelayout.Accumulator
+	New         func(Location) Accumulator
 	// NewValidator is set if the accumulator can fail on a row.
 	NewValidator func() Validator
 }

@@ -22,12 +22,12 @@
 package keyed
 
 import (
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	contract "github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -144,7 +144,7 @@ type Config struct {
 	State *contract.State
 }
 
-// Plan returns the operator's plan, to which the caller adds Keeps, and to whose StateLayout it appends.
+// Plan returns the operator's plan, to which the caller adds Keeps, and all of StateLayout but the keys.
 // It fails if two columns of the output have one name.
 func (c Config) Plan() (*operators.Plan, error) {
 	front := c.keyColumns()
@@ -160,7 +160,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 	}
 	warned := new(atomic.Bool)
 	p := &operators.Plan{
-		Output: output, StateVersion: 1, StateLayout: c.Verb, MayFail: true, Positions: true, KeepsTraces: true,
+		Output: output, StateVersion: 1, MayFail: true, Positions: true, KeepsTraces: true,
 		Holds: func(wanted [][]string) traits.HeldRows { return rowbuffer.Audit(c.newRowLayout(wanted[0]).buffer) },
 		New: func() (operators.Operator, error) {
 			return &operator{config: c, warnedOfCopies: warned, results: results{schema: output, keys: verb.NewBuffers(c.keyColumns())}}, nil
@@ -176,7 +176,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 		}
 		p.Columns = append(p.Columns, read)
 		p.Key = append(p.Key, in.By.Names)
-		p.StateLayout += fmt.Sprintf(" by {%s}", in.By)
+		p.StateLayout.Inputs = append(p.StateLayout.Inputs, statelayout.Input{Key: in.By.Layout()})
 		if in.Name == "" {
 			in.By.Attach(p)
 		} else {

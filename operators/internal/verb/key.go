@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/undeclared"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
@@ -29,8 +30,8 @@ type Key struct {
 	// Replaced holds the computed keys that take the place of an input column.
 	Replaced []spec.Entry
 
-	before   *operators.Plan   // computes keys; nil if all are input columns
-	formulas map[string]string // by computed key: its expression, for a state layout
+	before   *operators.Plan                   // computes keys; nil if all are input columns
+	formulas map[string]statelayout.Expression // by computed key
 }
 
 // Key reads a list of columns of the first input. If the field is Computed, it adds the keys that have
@@ -50,7 +51,7 @@ func (r *Reader) ReplacingKey(field string) Key {
 	errs := r.ErrorCount()
 	columns := PassThrough(input)
 	var notes []operators.Note
-	formulas := map[string]string{}
+	formulas := map[string]statelayout.Expression{}
 	var replaced []spec.Entry
 	for _, e := range v.Map {
 		p := r.Compile(e.Value, columnar.Invalid)
@@ -66,10 +67,8 @@ func (r *Reader) ReplacingKey(field string) Key {
 		} else {
 			columns = append(columns, column)
 		}
-		notes, formulas[e.Key] = append(notes, Note(e.Key, p)), " = "+p.Canonical()+Exactness(p)
-		if p.Zone() != "" {
-			formulas[e.Key] += " in " + p.Zone()
-		}
+		notes = append(notes, Note(e.Key, p))
+		formulas[e.Key] = statelayout.Expression{Text: p.Canonical(), Exact: p.ExactLiterals(), Zone: p.Zone()}
 	}
 	if r.ErrorCount() > errs {
 		return Key{Names: []string{}}
@@ -143,13 +142,13 @@ func nestedKeyHint(c columnar.Column, computable bool) string {
 	return fmt.Sprintf("use its text, or one of its values: put set: {name: '%s'} before this operator", text)
 }
 
-// String formats the key for a state layout.
-func (k Key) String() string {
-	parts := make([]string, len(k.Columns))
-	for i, c := range k.Columns {
-		parts[i] = c.Name + ": " + c.Type.Values() + k.formulas[c.Name]
+// Layout describes the key for a state layout.
+func (k Key) Layout() []statelayout.Column {
+	columns := statelayout.Values(k.Columns)
+	for i, c := range columns {
+		columns[i].Formula = k.formulas[c.Name]
 	}
-	return strings.Join(parts, ", ")
+	return columns
 }
 
 // Kinds returns the kinds of columns.

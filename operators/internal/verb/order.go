@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -17,7 +18,7 @@ import (
 type Order struct {
 	Programs         []*expr.Program
 	Desc, NullsFirst []bool
-	Texts            []string // for a state layout
+	Layout           []statelayout.Order // without zones
 	Notes            []operators.Note
 }
 
@@ -57,7 +58,7 @@ func (o *Order) add(v spec.Value, schema *columnar.Schema) error {
 	o.Programs = append(o.Programs, p)
 	o.Desc = append(o.Desc, desc)
 	o.NullsFirst = append(o.NullsFirst, nullsFirst)
-	o.Texts = append(o.Texts, Unspaced(text))
+	o.Layout = append(o.Layout, statelayout.Order{Text: Unspaced(text)})
 	o.Notes = append(o.Notes, Note("order", p))
 	return nil
 }

@@ -43,17 +43,8 @@ func WithPosition(v spec.Value, from int, err error) error {
 }
 
 // Note describes a program for explain.
-func Note(prefix string, p *expr.Program) operators.Note {
-	return operators.Note{Text: prefix + ": " + p.Text() + Exactness(p), Mode: string(p.Mode()), Zone: cmp.Or(p.Zone(), "UTC")}
-}
-
-// Exactness is what follows the text of a program wherever that identifies state. With it, state that was
-// computed with float literals is known to be of another expression.
-func Exactness(p *expr.Program) string {
-	if p.ExactLiterals() {
-		return " (literals as decimals)"
-	}
-	return ""
+func Note(name string, p *expr.Program) operators.Note {
+	return operators.Note{Name: name, Text: p.Text(), Exact: p.ExactLiterals(), Mode: string(p.Mode()), Zone: cmp.Or(p.Zone(), "UTC")}
 }
 
 // ColumnsOf returns the columns that the programs read and extra, each once, in the order

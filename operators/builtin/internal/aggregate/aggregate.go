@@ -1,12 +1,14 @@
 package aggregate
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -123,7 +125,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if w.Panes == 1 && w.Steps == nil && w.Gap == 0 {
 		compute.shareSets()
 	}
-	compute.header, compute.newest = fmt.Sprintf("by {%s} %s compute ", by, w), sharedVersion
+	compute.header, compute.newest = layoutHeader(by, w.Layout()), sharedVersion
 	compute.convert = func(v *converter) error { return newAggregate(output, len(by.Names), w, f, compute, emit).convert(v) }
 	plan := &operators.Plan{
 		Output:         output,
@@ -134,7 +136,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		Timing:         w.Timing(),
 		StateVersion:   stepsVersion,
 		OldestState:    windowsVersion,
-		StateLayout:    compute.header + compute.layoutText(),
+		StateLayout:    compute.withCalls(compute.header),
 		KeepsEventTime: true,
 		Positions:      compute.positions,
 		Notes:          compute.explained,
@@ -226,13 +228,18 @@ func resultSchema(compute spec.Value, by []columnar.Column, w window.Assigner, f
 	return columnar.NewSchema(columns...)
 }
 
-// layoutText describes the calls, and the time zone that they depend on, for a state layout.
-func (c *computation) layoutText() string {
-	layout := strings.Join(c.descriptions, ", ")
+// layoutHeader returns the state layout of an aggregate without its calls.
+func layoutHeader(by verb.Key, w statelayout.Window) statelayout.Layout {
+	return statelayout.Layout{Kind: statelayout.Aggregate, Inputs: []statelayout.Input{{Key: by.Layout()}}, Window: w}
+}
+
+// withCalls returns a state layout with the calls, and with the time zone that they depend on.
+func (c *computation) withCalls(l statelayout.Layout) statelayout.Layout {
+	l.Calls = slices.Clone(c.descriptions)
 	for _, p := range c.programs {
-		if p.Zone() != "" {
-			return layout + " in " + p.Zone()
+		if !c.zoneless {
+			l.Zone = cmp.Or(l.Zone, p.Zone())
 		}
 	}
-	return layout
+	return l
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators"
@@ -59,7 +60,7 @@ type computation struct {
 	mayFail     bool
 	// positions is set if a call breaks ties by source position.
 	positions          bool
-	descriptions       []string // the text of each call in the state layout
+	descriptions       []statelayout.Call // each call, as the state layout has it
 	warnings           spec.Errors
 	emptyRow           bool     // there is a result for no input; see totals_empty_row.go
 	triedArguments     []string // the last call's arguments that try() makes null; see compute_try.go
@@ -232,7 +233,7 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
 	c.mayFail = c.mayFail || plan.MayFail
 	c.positions = c.positions || plan.Positions
-	c.descriptions = append(c.descriptions, describe(f.Name, parsed, args)+plan.Layout)
+	c.descriptions = append(c.descriptions, describe(f.Name, parsed, args, plan))
 	if shown := !countsFailures(f, parsed.Where.Text); c.applyLateRule(shown) && shown {
 		c.columns[len(c.columns)-1].Type.Nullable = true
 	}
@@ -296,25 +297,17 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 	return args, nil
 }
 
-// describe formats a call for the state layout, including the argument types that determine
-// its state.
-func describe(name string, parsed *expr.Call, args []aggfunc.Argument) string {
-	var list []string
+// describe returns a call for the state layout, including the argument types that determine its state.
+func describe(name string, parsed *expr.Call, args []aggfunc.Argument, plan *aggfunc.Plan) statelayout.Call {
+	d := statelayout.Call{Function: name, Where: verb.Unspaced(parsed.Where.Text), Accumulator: plan.Accumulator}
 	for i, a := range parsed.Args {
-		text := verb.Unspaced(a.Text)
+		arg := statelayout.Argument{Text: verb.Unspaced(a.Text), Nullable: args[i].Type.Nullable && parsed.Where.Text == ""}
 		if args[i].Program >= 0 {
-			text += ": " + args[i].Type.Values()
+			arg.Type = args[i].Type.Values()
 		}
-		if args[i].Type.Nullable && parsed.Where.Text == "" {
-			text += "|null"
-		}
-		list = append(list, text)
+		d.Args = append(d.Args, arg)
 	}
-	text := fmt.Sprintf("%s(%s)", name, strings.Join(list, ", "))
-	if parsed.Where.Text != "" {
-		text += " where " + verb.Unspaced(parsed.Where.Text)
-	}
-	return text
+	return d
 }
 
 // shown returns an argument as explain shows it, with its condition.
@@ -333,7 +326,7 @@ func (c *computation) program(p *expr.Program, shown string) int {
 		}
 	}
 	c.programs = append(c.programs, p)
-	c.explained = append(c.explained, operators.Note{Text: "argument: " + shown + verb.Exactness(p), Mode: string(p.Mode())})
+	c.explained = append(c.explained, operators.Note{Name: "argument", Text: shown, Exact: p.ExactLiterals(), Mode: string(p.Mode())})
 	return len(c.programs) - 1
 }
 
@@ -384,7 +377,7 @@ func (c *computation) withoutWindow(ofTable, final bool) {
 	for i := range c.calls {
 		if f := c.calls[i].plan; c.usesTableForm(f) {
 			c.calls[i].plan = f.OverTable
-			c.descriptions[i] += ofTableSuffix
+			c.descriptions[i].OfTable = true
 		}
 		if f := c.calls[i].plan; final && f.Final != nil {
 			c.calls[i].plan = f.Final

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -75,7 +76,7 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		for _, call := range e.calls {
 			id := identities[call]
 			if excerpt != "" {
-				id += keepingPrefix + string(excerpt) + "}"
+				id += " keeping {" + string(excerpt) + "}"
 			}
 			if combined, is := accepted[id]; is && combined != c.entryCombinesCalls {
 				id += " again"
@@ -126,21 +127,25 @@ func selectsObject(call *expr.Call, v spec.Value, schema *columnar.Schema) bool 
 
 // identity returns a text that is the same for calls that differ only in their spelling.
 func identity(call *expr.Call, v spec.Value, schema *columnar.Schema) string {
+	return signature(canonicalCall(call, v, schema))
+}
+
+// canonicalCall describes a call by the canonical texts of its arguments and its condition.
+func canonicalCall(call *expr.Call, v spec.Value, schema *columnar.Schema) statelayout.Call {
 	canonical := func(a expr.Arg) string {
 		if p, err := expr.Compile(a.Text, schema, verb.ObjectOptions(v)); err == nil {
 			return p.Canonical()
 		}
 		return a.Text
 	}
-	var args []string
+	d := statelayout.Call{Function: call.Name}
 	for _, a := range call.Args {
-		args = append(args, canonical(a))
+		d.Args = append(d.Args, statelayout.Argument{Text: canonical(a)})
 	}
-	text := call.Name + "(" + strings.Join(args, ", ") + ")"
 	if call.Where.Text != "" {
-		text += " where " + canonical(call.Where)
+		d.Where = canonical(call.Where)
 	}
-	return text
+	return d
 }
 
 // freeName returns name, with as many apostrophes appended as make it differ from the columns of schema.

@@ -142,7 +142,6 @@ func (c *computation) planExcerpts() {
 			continue
 		}
 		k.plan, c.columns[i].Type.Elem = plan, plan.Result.Elem
-		call := strings.TrimSuffix(strings.TrimSuffix(c.descriptions[i], ofTableSuffix), lateSuffix(k.late))
-		c.descriptions[i] = call + keepingPrefix + string(k.excerpt) + "}" + c.descriptions[i][len(call):]
+		c.descriptions[i].Excerpt = k.excerpt.Words()
 	}
 }

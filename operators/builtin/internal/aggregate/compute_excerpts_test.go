@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/operatortest"
-	"github.com/millrace/millrace/statestore"
 )
 
 // excerptEntries has expressions as SQL writes them, by the excerpt that they get. $ stands for the call.
@@ -177,7 +177,7 @@ func TestExcerpts(t *testing.T) {
 			for name := range excerptEntries {
 				excerpt, _, _ := strings.Cut(name, " of ")
 				wanted := strings.HasPrefix(name, "first") && kind != "early sessions" || editedKinds[kind]["window"] == nil || kind == "unlimited"
-				if strings.Contains(short.StateLayout, "{"+excerpt+"}") != wanted || strings.Contains(whole.StateLayout, "keeping") {
+				if strings.Contains(short.StateLayout.String(), "{"+excerpt+"}") != wanted || strings.Contains(whole.StateLayout.String(), "keeping") {
 					t.Fatalf("the excerpt %s is wanted: %v, but the layouts are %s and %s", name, wanted, short.StateLayout, whole.StateLayout)
 				}
 			}
@@ -238,15 +238,15 @@ func TestExcerptEditOfLargeGroup(t *testing.T) {
 
 func TestExcerptEdits(t *testing.T) {
 	whole, short := excerptPlan(t, "totals", true), excerptPlan(t, "totals", false)
-	forth := operator.CallStateOf(short).EditOf(statestore.StateLayout{Text: whole.StateLayout})
+	forth := operator.CallStateOf(short).EditOf(statelayout.Stored{Layout: whole.StateLayout})
 	if len(forth.Added())+len(forth.Removed()) > 0 || forth.ChangesResults() {
 		t.Errorf("excerpts add %v, remove %v, and change results: %v", forth.Added(), forth.Removed(), forth.ChangesResults())
 	}
-	other := operator.CallStateOf(editedExcerptPlan(t, "totals", false, otherExcerpts)).EditOf(statestore.StateLayout{Text: short.StateLayout})
+	other := operator.CallStateOf(editedExcerptPlan(t, "totals", false, otherExcerpts)).EditOf(statelayout.Stored{Layout: short.StateLayout})
 	if len(other.Added())+len(other.Removed()) > 0 {
 		t.Errorf("other excerpts of the same lists add %v, and remove %v", other.Added(), other.Removed())
 	}
-	back := operator.CallStateOf(whole).EditOf(statestore.StateLayout{Text: short.StateLayout})
+	back := operator.CallStateOf(whole).EditOf(statelayout.Stored{Layout: short.StateLayout})
 	if all := operator.CallStateOf(whole).Calls(); len(back.Added()) != len(all) {
 		t.Errorf("an excerpt serves a whole list: of %v, only %v are added", all, back.Added())
 	}

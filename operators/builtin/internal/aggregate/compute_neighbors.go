@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
@@ -59,7 +60,8 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 	if err != nil {
 		return verb.WithPosition(v, arg.From, err)
 	}
-	result, note := p.Type(), fmt.Sprintf("%s(%s: %s, %d)", f.Name, p.Canonical(), p.Type().Values(), k.distance)
+	result := p.Type()
+	description := statelayout.Call{Function: f.Name, Args: []statelayout.Argument{{Text: p.Canonical(), Type: result.Values()}, {Text: strconv.Itoa(k.distance)}}}
 	result.Nullable = true
 	if where := parsed.Where; where.Text != "" {
 		if f == nextFunction {
@@ -78,7 +80,7 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 		if p, err = expr.Compile(fmt.Sprintf("(%s) ? (%s) : nil", where.Text, arg.Text), schema, verb.ObjectOptions(v)); err != nil {
 			return verb.WithPosition(v, 0, err)
 		}
-		k.by, note = c.program(counts, shown("", parsed)), note+" where "+verb.Unspaced(where.Text)
+		k.by, description.Where = c.program(counts, shown("", parsed)), verb.Unspaced(where.Text)
 	}
 	if p, err = c.nullOnFailure(p, parsed, v, schema); err != nil {
 		return err
@@ -89,7 +91,7 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 		k.plan = &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return nullAccumulator{} }}
 	}
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
-	c.descriptions, c.mayFail = append(c.descriptions, note), true
+	c.descriptions, c.mayFail = append(c.descriptions, description), true
 	c.applyLateRule(false)
 	return nil
 }

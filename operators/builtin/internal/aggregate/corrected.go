@@ -1,7 +1,6 @@
 package aggregate
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/operators"
@@ -58,7 +57,8 @@ func planCorrected(c *verb.Reader, by verb.Key, w window.Assigner) (*operators.P
 	if most := paneSpace - elementSpace; compute.elements > most { // sessions have their index in paneSpace
 		return nil, spec.Errorf(c.Get("compute").Pos, "range", "this aggregate allows at most %d calls that keep distinct values", most)
 	}
-	compute.header, compute.newest = fmt.Sprintf("by {%s} corrected %s compute ", by, w), sharedVersion
+	compute.header, compute.newest = layoutHeader(by, w.Layout()), sharedVersion
+	compute.header.Window.Corrected = true
 	plan := &operators.Plan{
 		Output:       output,
 		Table:        &operators.Table{Key: append(slices.Clone(by.Names), windowStart)},
@@ -77,7 +77,7 @@ func planCorrected(c *verb.Reader, by verb.Key, w window.Assigner) (*operators.P
 		planCorrectedGrid(plan, compute, slices.Concat(bounds, by.Columns), w)
 	}
 	plan.Columns = [][]string{verb.ColumnsOf(c.Schema, compute.programs, plan.Key[0]...)}
-	plan.StateLayout = compute.header + compute.layoutText()
+	plan.StateLayout = compute.withCalls(compute.header)
 	if plan, err = compute.finish(c, by, plan); err == nil {
 		plan.Before = before
 	}

@@ -1,27 +1,27 @@
 package aggregate
 
 import (
+	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
-	"github.com/millrace/millrace/statestore"
 )
 
 // editable holds the parts of an aggregate's plan that are needed to convert its state after an edit of `compute`.
 type editable struct {
-	header     string     // the part of the state layout before the calls
-	newest     int        // the operator's latest state version
-	sharesSets bool       // the plan has called shareSets
-	zoneless   bool       // the state layout does not name the time zone
-	options    spec.Value // any entry of `compute`, which has the options for compiling expressions
+	header     statelayout.Layout // the state layout without the calls and their zone
+	newest     int                // the operator's latest state version
+	sharesSets bool               // the plan has called shareSets
+	zoneless   bool               // the state layout does not name the time zone
+	options    spec.Value         // any entry of `compute`, which has the options for compiling expressions
 	convert    func(*converter) error
 }
 
@@ -41,7 +41,7 @@ func (c *computation) Calls() (calls []operator.Call) {
 		if k.isProbe() { // probes come last
 			break
 		}
-		calls = append(calls, operator.Call{ID: k.id, Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
+		calls = append(calls, operator.Call{ID: k.id, Function: cmp.Or(k.plan.Shared, c.descriptions[i].Function), Entries: c.entriesOf(c.columns[i].Name), Late: c.late[k.id]})
 	}
 	return calls
 }
@@ -90,8 +90,8 @@ type edit struct {
 }
 
 // EditOf implements operator.CallState.
-func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
-	was := c.readStored(layout.Text)
+func (c *computation) EditOf(layout statelayout.Stored) operator.CallEdit {
+	was := c.readStored(layout.Layout)
 	if was == nil || layout.Version > c.newest {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 			continue
 		}
 		e.from[i] = &was.calls[at]
-		moreNulls := strings.Count(k.definition, "|null") - strings.Count(e.from[i].definition, "|null")
+		moreNulls := nullableArgs(c.descriptions[i]) - nullableArgs(was.descriptions[at])
 		if !k.isLate() && (e.from[i].isLate() || moreNulls < 0) {
 			return nil // its column would have nulls that its type does not allow
 		}
@@ -117,6 +117,15 @@ func (c *computation) EditOf(layout statestore.StateLayout) operator.CallEdit {
 		}
 	}
 	return e
+}
+
+func nullableArgs(d statelayout.Call) (n int) {
+	for _, a := range d.Args {
+		if a.Nullable {
+			n++
+		}
+	}
+	return n
 }
 
 // sourceOf returns the index of the stored call that has the state of k, or -1. It prefers the same excerpt.
@@ -155,10 +164,10 @@ func (e *edit) Added() (added []operator.Call) {
 }
 
 // Removed implements operator.CallEdit.
-func (e *edit) Removed() (removed []string) {
-	for _, k := range e.was.calls {
+func (e *edit) Removed() (removed []statelayout.Call) {
+	for i, k := range e.was.calls {
 		if !k.isProbe() && !slices.ContainsFunc(e.from, func(kept *call) bool { return kept != nil && kept.serves(&k) }) {
-			removed = append(removed, k.definition)
+			removed = append(removed, normalCall(e.was.descriptions[i]))
 		}
 	}
 	return removed

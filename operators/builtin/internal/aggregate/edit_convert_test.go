@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/testkit/testseed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/operatortest"
-	"github.com/millrace/millrace/statestore"
 )
 
 // editedKinds has a configuration for each way to keep state.
@@ -185,7 +185,7 @@ func (r *editedRun) reach(watermark int64) *editedRun {
 
 // edited returns a run of another plan on converted state. Like a refreshed sink, it has the table's present rows.
 func (r *editedRun) edited(plan *operators.Plan, budget int64, replay *editedRun, since int64) *editedRun {
-	edit := operator.CallStateOf(plan).EditOf(statestore.StateLayout{Version: r.plan.StateVersion, Text: r.plan.StateLayout})
+	edit := operator.CallStateOf(plan).EditOf(statelayout.Stored{Version: r.plan.StateVersion, Layout: r.plan.StateLayout})
 	if edit == nil {
 		r.t.Fatalf("no edit leads from %s to %s", r.plan.StateLayout, plan.StateLayout)
 	}
@@ -260,7 +260,7 @@ func tryEdit(t *testing.T, rng *rand.Rand, kind string) {
 	}
 	before, after := editedPlan(t, kind, randomCompute(rng, kind), nil), randomCompute(rng, kind)
 	plain := editedPlan(t, kind, after, nil)
-	added := operator.CallStateOf(plain).EditOf(statestore.StateLayout{Text: before.StateLayout}).Added()
+	added := operator.CallStateOf(plain).EditOf(statelayout.Stored{Layout: before.StateLayout}).Added()
 	planWith := func(rule operator.LateRule) *operators.Plan {
 		late := operator.LateCalls{}
 		for _, k := range added {
@@ -359,11 +359,11 @@ func TestMaskGoesWithExpiredKey(t *testing.T) {
 }
 
 // convertTo continues on a converted copy of the state, which has version 1 of a layout.
-func (r *slidingRun) convertTo(plan *operators.Plan, layout string) {
+func (r *slidingRun) convertTo(plan *operators.Plan, layout statelayout.Layout) {
 	m, to := merger{t: r.t}, r.task.View("edited")
 	m.fail(r.op.Close())
 	r.task.Commit()
-	edit := operator.CallStateOf(plan).EditOf(statestore.StateLayout{Version: 1, Text: layout})
+	edit := operator.CallStateOf(plan).EditOf(statelayout.Stored{Version: 1, Layout: layout})
 	_, err := edit.Convert(operator.Conversion{From: r.view, To: to, Step: func() error { r.task.Commit(); return nil }})
 	m.fail(err)
 	r.view.Clear()

@@ -25,15 +25,7 @@ import (
 // Rows that are buffered in state may be older than the call, and lack the columns that it reads. So a buffered row has
 // a flag column for each late call, which is null in the older rows. Such a row sets the mask when it joins its group.
 
-// lateSuffix returns the text that follows a late call in a state layout. No expression can end in that text.
-func lateSuffix(rule operator.LateRule) string {
-	if rule == "" {
-		return ""
-	}
-	return " #" + string(rule)
-}
-
-// applyLateRule gives the last call its ID and, if the call is late, its rule and flag. The call's text must be in
+// applyLateRule gives the last call its ID and, if the call is late, its rule and flag. The call must be in
 // c.descriptions already. It reports whether the call is late.
 func (c *computation) applyLateRule(maskable bool) bool {
 	last := len(c.calls) - 1
@@ -46,7 +38,7 @@ func (c *computation) applyLateRule(maskable bool) bool {
 		k.late = operator.Masked
 	}
 	k.masked = maskable
-	c.descriptions[last] += lateSuffix(k.late)
+	c.descriptions[last].Late = string(k.late)
 	name := "= has " + k.id
 	if k.flag = slices.Index(c.flags, name); k.flag < 0 {
 		k.flag, c.flags = len(c.flags), append(c.flags, name)

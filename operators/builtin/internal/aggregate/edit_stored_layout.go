@@ -1,129 +1,72 @@
 package aggregate
 
 import (
+	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/spelling"
 )
 
-// State records its layout only as text, which is the same in every release:
-//
-//	layout  by {KEY} [WINDOW] compute CALL, CALL ... [in ZONE]
-//	call    NAME(ARGUMENT: TYPE[|null], ...) [where CONDITION] [keeping {FIELDS or EXCERPT}] [#RULE] [of a table]
-//
-// The words, blobs and sets of each call follow from that text. So a stored layout is read by planning its functions
-// for the types that it names, and then calling assignState, as for the calls in a pipeline's file.
-
-const (
-	ofTableSuffix = " of a table"
-	keepingPrefix = " keeping {"
-)
-
-var zoneSuffix = regexp.MustCompile(` in ([A-Z][\w/+-]*)$`)
-
-// description is a call in a layout.
-type description struct {
-	name           string
-	args           []describedArg
-	where, keeping string
-	late           operator.LateRule
-	ofTable        bool
-}
-
-type describedArg struct {
-	text string
-	typ  string // empty for a constant
-}
-
-// parseDescription reads a call of a layout.
-func parseDescription(text string) (d description, ok bool) {
-	text, d.ofTable = strings.CutSuffix(text, ofTableSuffix)
-	for _, rule := range []operator.LateRule{operator.Masked, operator.Accepted} {
-		if rest, late := strings.CutSuffix(text, lateSuffix(rule)); late {
-			text, d.late = rest, rule
-		}
-	}
-	if parts := splitOutside(text, keepingPrefix); len(parts) == 2 {
-		text, d.keeping = parts[0], keepingPrefix+parts[1]
-	}
-	if parts := splitOutside(text, " where "); len(parts) == 2 {
-		text, d.where = parts[0], parts[1]
-	}
-	d.name, text, _ = strings.Cut(text, "(")
-	if text, ok = strings.CutSuffix(text, ")"); !ok {
-		return d, false
-	}
-	for _, arg := range splitOutside(text, ", ") {
-		a := describedArg{text: arg}
-		if parts := splitOutside(arg, ": "); len(parts) > 1 {
-			a.typ = parts[len(parts)-1]
-			a.text = strings.TrimSuffix(arg, ": "+a.typ)
-		}
-		d.args = append(d.args, a)
-	}
-	return d, true
-}
-
-// splitOutside is strings.Split for the separators outside of brackets and quotes. Empty text has no parts.
-func splitOutside(text, separator string) (parts []string) {
-	var quote byte
-	depth, from := 0, 0
-	for i := 0; i < len(text); i++ {
-		if quote == 0 && depth == 0 && i >= from && strings.HasPrefix(text[i:], separator) {
-			parts, from = append(parts, text[from:i]), i+len(separator)
-		}
-		switch ch := text[i]; {
-		case quote != 0 && quote != '`' && ch == '\\':
-			i++
-		case quote != 0:
-			if ch == quote {
-				quote = 0
-			}
-		case ch == '"' || ch == '\'' || ch == '`':
-			quote = ch
-		case ch == '(' || ch == '[' || ch == '{':
-			depth++
-		case ch == ')' || ch == ']' || ch == '}':
-			depth--
-		}
-	}
-	if text == "" {
-		return nil
-	}
-	return append(parts, text[from:])
-}
+// The words, blobs and sets of each call follow from the state layout. So a stored layout is read by planning its
+// functions for the types that it names, and then calling assignState, as for the calls in a pipeline's file.
 
 // identify returns the operator.Call.ID of a described call, and a text that is the same for calls that differ only in
 // their spelling.
-func identify(note string, plan *aggfunc.Plan) (id, definition string) {
-	d, ok := parseDescription(note)
-	if !ok {
-		return note, note
+func identify(d statelayout.Call, plan *aggfunc.Plan) (id, definition string) {
+	d = normalCall(d)
+	definition = signature(d)
+	for i := range d.Args { // every function skips nulls, so its state is the same with and without them
+		d.Args[i].Nullable = false
 	}
-	var args []string
-	for _, a := range d.args {
-		args = append(args, strings.TrimSuffix(spelling.Normal(a.text)+": "+a.typ, ": "))
+	if plan.Shared != "" {
+		d.Function, d.Args = plan.Shared, d.Args[:1]
 	}
-	rest := d.keeping
-	if d.where != "" {
-		rest = " where " + spelling.Normal(d.where) + rest
+	return signature(d), definition
+}
+
+// normalCall returns what a call computes, without its spelling and the form in which it runs.
+func normalCall(d statelayout.Call) statelayout.Call {
+	normal := statelayout.Call{Function: d.Function, Args: slices.Clone(d.Args), Accumulator: d.Accumulator}
+	for i, a := range d.Args {
+		normal.Args[i].Text = spelling.Normal(a.Text)
 	}
-	definition = d.name + "(" + strings.Join(args, ", ") + ")" + rest
-	for i := range args { // every function skips nulls, so its state is the same with and without them
-		args[i] = strings.TrimSuffix(args[i], "|null")
+	if d.Where != "" {
+		normal.Where = spelling.Normal(d.Where)
 	}
-	if plan.Shared == "" {
-		return d.name + "(" + strings.Join(args, ", ") + ")" + rest, definition
+	return normal
+}
+
+// signature joins what a call computes into one name. Stored columns and the records of late calls have such names, so
+// the result must not change. Nothing parses it.
+func signature(d statelayout.Call) string {
+	args := make([]string, len(d.Args))
+	for i, a := range d.Args {
+		args[i] = a.Text
+		if a.Type != "" {
+			args[i] += ": " + a.Type
+		}
+		if a.Nullable {
+			args[i] += "|null"
+		}
 	}
-	return plan.Shared + "(" + args[0] + ")" + rest, definition
+	name := d.Function + "(" + strings.Join(args, ", ") + ")"
+	if d.Where != "" {
+		name += " where " + d.Where
+	}
+	if acc := d.Accumulator; acc.FieldOrder != "" {
+		name += " keeping {" + acc.Format + "; in the order " + acc.FieldOrder + "}"
+	} else if acc.Custom {
+		name += " keeping {" + acc.Format + "}"
+	}
+	return name
 }
 
 // storedComputation is the computation of a stored layout. It has locations, but no programs.
@@ -134,19 +77,17 @@ type storedComputation struct {
 }
 
 // readStored returns the computation of a layout that differs from c's only in its calls, or else nil.
-func (c *computation) readStored(layout string) *storedComputation {
-	calls, ok := strings.CutPrefix(layout, c.header)
-	if !ok {
+func (c *computation) readStored(layout statelayout.Layout) *storedComputation {
+	header := layout
+	header.Calls, header.Zone = nil, ""
+	zone, err := calendar.Zone(cmp.Or(layout.Zone, "UTC"))
+	if err != nil || !header.Equal(c.header) {
 		return nil
 	}
-	s := &storedComputation{computation: computation{key: c.key, reserved: c.reserved, multisets: c.multisets, windowless: c.windowless}, zone: time.UTC}
-	if m := zoneSuffix.FindStringSubmatch(calls); m != nil {
-		if zone, err := calendar.Zone(m[1]); err == nil {
-			s.zone, calls = zone, strings.TrimSuffix(calls, m[0])
-		}
-	}
-	for _, note := range splitOutside(calls, ", ") {
-		if d, ok := parseDescription(note); !ok || !s.addDescribed(d, note) {
+	s := &storedComputation{computation: computation{key: c.key, reserved: c.reserved, multisets: c.multisets, windowless: c.windowless}, zone: zone}
+	s.descriptions = layout.Calls
+	for _, d := range layout.Calls {
+		if !s.addDescribed(d) {
 			return nil
 		}
 	}
@@ -158,42 +99,40 @@ func (c *computation) readStored(layout string) *storedComputation {
 }
 
 // addDescribed plans a stored call. It returns false if this program cannot work out the size of the call's state.
-func (s *storedComputation) addDescribed(d description, note string) bool {
-	f, known := function(d.name)
+func (s *storedComputation) addDescribed(d statelayout.Call) bool {
+	f, known := function(d.Function)
 	if !known || isPositional(f) && !isNeighbor(f) {
 		return false
 	}
-	args := slices.Repeat([]aggfunc.Argument{{Program: -1}}, max(f.MaxArgs(), len(d.args), 2))
-	for i, a := range d.args {
-		args[i].Text = a.text
-		if a.typ == "" {
+	args := slices.Repeat([]aggfunc.Argument{{Program: -1}}, max(f.MaxArgs(), len(d.Args), 2))
+	for i, a := range d.Args {
+		args[i].Text = a.Text
+		if a.Type == "" {
 			continue
 		}
-		values, nullable := strings.CutSuffix(a.typ, "|null")
-		typ, err := columnar.ParseType(values)
+		typ, err := columnar.ParseType(a.Type)
 		if err != nil {
 			return false
 		}
-		typ.Nullable = nullable || d.where != ""
-		args[i].Type, args[i].Program = typ, s.programOf(a.text, d.where)
+		typ.Nullable = a.Nullable || d.Where != ""
+		args[i].Type, args[i].Program = typ, s.programOf(a.Text, d.Where)
 	}
-	if len(d.args) == 0 && d.where != "" {
-		args[0].Program = s.programOf("", d.where)
+	if len(d.Args) == 0 && d.Where != "" {
+		args[0].Program = s.programOf("", d.Where)
 	}
 	var excerpt aggfunc.Excerpt
-	if f.IsList() && d.keeping != "" {
-		excerpt = aggfunc.Excerpt(strings.TrimSuffix(strings.TrimPrefix(d.keeping, keepingPrefix), "}"))
-		note, d.keeping = strings.Replace(note, d.keeping, "", 1), ""
+	if len(d.Excerpt) > 0 {
+		excerpt = aggfunc.Excerpt(d.Excerpt[0]).With(d.Excerpt[1:]...)
 		args[0].Object = excerpt.Merges()
 	}
 	plan, err := planStored(f, args)
-	if err != nil || plan.Layout != d.keeping || d.ofTable != s.usesTableForm(plan) {
+	if err != nil || plan.Accumulator != d.Accumulator || d.OfTable != s.usesTableForm(plan) {
 		return false
 	}
-	k := call{function: f, plan: plan, arg: args[0].Program, by: args[1].Program, conditional: d.where != "", late: d.late}
-	k.id, k.definition = identify(note, plan)
-	k.masked = k.isLate() && !isNeighbor(f) && !countsFailures(f, d.where)
-	if d.ofTable {
+	k := call{function: f, plan: plan, arg: args[0].Program, by: args[1].Program, conditional: d.Where != "", late: operator.LateRule(d.Late)}
+	k.id, k.definition = identify(d, plan)
+	k.masked = k.isLate() && !isNeighbor(f) && !countsFailures(f, d.Where)
+	if d.OfTable {
 		k.plan = plan.OverTable
 	}
 	k.excerpt = excerpt
@@ -203,7 +142,7 @@ func (s *storedComputation) addDescribed(d description, note string) bool {
 		}
 	}
 	if f == aggfunc.CountDistinct {
-		k.distinctArg = d.args[0].text + ": " + args[0].Type.Values()
+		k.distinctArg = d.Args[0].Text + ": " + args[0].Type.Values()
 	}
 	s.calls = append(s.calls, k)
 	return true

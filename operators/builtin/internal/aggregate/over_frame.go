@@ -2,13 +2,13 @@ package aggregate
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"math/big"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -74,19 +74,24 @@ func planFrame(r *verb.Reader, order *verb.Order, zone *time.Location) frame {
 
 func (f frame) mayBeEmpty() bool { return f.from.sign > 0 || f.to.sign < 0 }
 
-// String formats the frame for the state layout.
-func (f frame) String() string { return fmt.Sprintf("from %s to %s", f.from, f.to) }
+// layout describes the frame for the state layout.
+func (f frame) layout() statelayout.Window {
+	return statelayout.Window{Kind: statelayout.Frame, From: f.from.layout(), To: f.to.layout()}
+}
 
-func (b bound) String() string {
+func (b bound) layout() statelayout.FrameBound {
+	l := statelayout.FrameBound{Unit: b.unit}
 	switch {
 	case b.unit == unbounded:
-		return unbounded
 	case b.float != 0:
-		return fmt.Sprintf("%s %v", b.unit, b.float)
-	case b.zone != nil:
-		return fmt.Sprintf("%s %d%s in %s", b.unit, b.count, b.period, b.zone)
+		l.Distance = strconv.FormatFloat(b.float, 'g', -1, 64)
+	default:
+		l.Distance, l.Period = strconv.FormatInt(b.count, 10), b.period
+		if b.zone != nil {
+			l.Zone = b.zone.String()
+		}
 	}
-	return fmt.Sprintf("%s %d%s", b.unit, b.count, b.period)
+	return l
 }
 
 func (b *bound) read(v spec.Value, order *verb.Order, zone *time.Location) error {

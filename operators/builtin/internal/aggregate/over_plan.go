@@ -2,11 +2,10 @@ package aggregate
 
 import (
 	_ "embed"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -96,9 +95,7 @@ func (p *overPlan) planCalls(r *verb.Reader, by verb.Key) {
 	c.addEntries(r, list)
 	c.assignState()
 	for i, k := range c.calls {
-		if k.tried { // try() changes the stored results
-			c.descriptions[i] += " tried"
-		}
+		c.descriptions[i].Tried = k.tried // try() changes the stored results
 		if p.frame.mayBeEmpty() && !k.plan.Counts && !isPositional(k.function) {
 			c.columns[i].Type.Nullable = true
 		}
@@ -140,15 +137,7 @@ func (p *overPlan) programs() []*expr.Program {
 // Used implements operator.ColumnUser.
 func (p *overPlan) Used(int) []string { return verb.ColumnsOf(p.input, p.programs()) }
 
-// layoutPrefix is what precedes the input's schema in the layout.
-func (p *overPlan) layoutPrefix() string {
-	if p.ofTable {
-		return "over a table "
-	}
-	return "over a stream "
-}
-
-func (p *overPlan) layout(by verb.Key) string {
+func (p *overPlan) layout(by verb.Key) statelayout.Layout {
 	var identity []string
 	for _, c := range p.identity {
 		identity = append(identity, p.input.Columns[c].Name)
@@ -156,12 +145,12 @@ func (p *overPlan) layout(by verb.Key) string {
 	if p.numbered {
 		identity = []string{table.RowID}
 	}
-	order := slices.Clone(p.order.Texts)
+	order := slices.Clone(p.order.Layout)
 	for i, program := range p.order.Programs {
-		if program.Zone() != "" {
-			order[i] += " in " + program.Zone()
-		}
+		order[i].Zone = program.Zone()
 	}
-	return fmt.Sprintf("%s%s by {%s} keyed by {%s} order [%s] %s compute %s", p.layoutPrefix(), p.input, by,
-		strings.Join(identity, ", "), strings.Join(order, ", "), p.frame, p.compute.layoutText())
+	return p.compute.withCalls(statelayout.Layout{
+		Kind: statelayout.Over, Order: order, Window: p.frame.layout(),
+		Inputs: []statelayout.Input{{Key: by.Layout(), Rows: statelayout.Rows(p.input), Table: p.ofTable, TableKey: identity}},
+	})
 }

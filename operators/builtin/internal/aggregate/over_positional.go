@@ -87,7 +87,7 @@ func (c *computation) addPositional(f *aggfunc.Function, e spec.Entry, parsed *e
 	plan := &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return nullAccumulator{} }}
 	c.calls = append(c.calls, call{function: f, pos: e.Value.At(parsed.From), plan: plan, arg: -1, by: -1, position: args, tried: parsed.Tried})
 	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: result})
-	c.descriptions = append(c.descriptions, identity(parsed, e.Value, schema))
+	c.descriptions = append(c.descriptions, canonicalCall(parsed, e.Value, schema))
 	c.mayFail = c.mayFail || args.n >= 0 && !isNeighbor(f)
 	c.triedArguments = nil // the result comes from one row, so failures in other rows are not counted
 	return nil

@@ -1,9 +1,8 @@
 package aggregate
 
 import (
-	"strings"
-
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -111,12 +110,11 @@ func (o *over) emitAll(out operators.Output) error {
 }
 
 // StoredRows implements operator.Lister.
-func (o *over) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
-	groups := operator.LayoutGroups(layout.Text)
-	if layout.Version != overVersion || len(groups) == 0 || !strings.HasPrefix(layout.Text, o.layoutPrefix()) {
+func (o *over) StoredRows(layout statelayout.Stored, _ int) *operator.StoredRows {
+	if layout.Version != overVersion || layout.Kind != statelayout.Over || layout.Input(0).Table != o.ofTable {
 		return nil
 	}
-	schema, kind := operator.GroupSchema(groups[0], o.input), operator.StreamRows
+	schema, kind := layout.Input(0).Schema(o.input), operator.StreamRows
 	if schema == nil {
 		return nil
 	}

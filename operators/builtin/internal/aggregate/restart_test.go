@@ -232,7 +232,7 @@ func TestFillIsTakenAway(t *testing.T) {
 		return operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: with}.Plan(t)
 	}
 	filled, plain := plan(operatortest.Config{"fill": operatortest.Config{"for": "1h"}}), plan(operatortest.Config{})
-	if filled.StateLayout != plain.StateLayout {
+	if !filled.StateLayout.Equal(plain.StateLayout) {
 		t.Errorf("the layouts are %q and %q", filled.StateLayout, plain.StateLayout)
 	}
 	m := merger{t: t, schema: schema}

@@ -1,10 +1,10 @@
 package aggregate
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/hints"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -72,13 +72,13 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 	if !ofTable {
 		compute.shareSets()
 	}
-	compute.header, compute.newest = fmt.Sprintf("by {%s} compute ", by), sharedVersion
+	compute.header, compute.newest = layoutHeader(by, statelayout.Window{}), sharedVersion
 	compute.convert = convertTotals
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
 		Columns: [][]string{verb.ColumnsOf(c.Schema, compute.programs, key...)},
 		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
-		StateVersion: totalsVersion, StateLayout: compute.header + compute.layoutText(),
+		StateVersion: totalsVersion, StateLayout: compute.withCalls(compute.header),
 		KeepsTraces: true,
 	}
 	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {

@@ -3,7 +3,6 @@ package aggregate
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/contract/traits"
@@ -58,7 +57,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	compute.header, compute.newest = fmt.Sprintf("by {%s} %s compute ", by, w), trailingVersion
+	compute.header, compute.newest = layoutHeader(by, w.Layout()), trailingVersion
 	compute.zoneless, compute.convert = true, func(v *converter) error { return convertTrailing(v, w) }
 	timing := verb.PointTiming(w.Lateness, w.Next)
 	if !w.KeepsKeys() {
@@ -70,7 +69,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		Timing:         timing,
 		StateVersion:   trailingVersion,
 		OldestState:    1,
-		StateLayout:    compute.header + strings.Join(compute.descriptions, ", "),
+		StateLayout:    compute.withCalls(compute.header),
 		KeepsEventTime: true,
 		Keeps:          trailingKeeps(w, expire),
 		Notes:          compute.explained,

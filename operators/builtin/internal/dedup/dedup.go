@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -67,7 +68,11 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	plan := &operators.Plan{
 		Output: schema, PassesThrough: true, Columns: [][]string{key.Names}, Class: operators.Exact, Key: [][]string{key.Names}, Positions: true,
 		Timing:       verb.PointTiming(lateness, 0),
-		StateVersion: 3, OldestState: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
+		StateVersion: 3, OldestState: 1,
+		StateLayout: statelayout.Layout{
+			Kind: statelayout.Dedup, Inputs: []statelayout.Input{{Key: key.Layout()}},
+			Window: statelayout.Window{Kind: statelayout.Within, Size: statelayout.Micros(within)},
+		},
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -114,7 +115,10 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	return where.describe(&operators.Plan{
 		Output: shape.schema, Columns: [][]string{sides[0].reads, sides[1].reads}, Through: shape.through(in.Inputs), Class: operators.Exact, Key: keys, Timing: timing,
 		StateVersion: 3, OldestState: 1,
-		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s%s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep, where.layout()),
+		StateLayout: where.addTo(statelayout.Layout{
+			Kind: statelayout.IntervalJoin, Keep: keep, Inputs: []statelayout.Input{{Key: on[0].Layout()}, {Key: on[1].Layout()}},
+			Window: statelayout.Window{Kind: statelayout.Interval, Before: statelayout.Micros(before), After: statelayout.Micros(after)},
+		}),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),

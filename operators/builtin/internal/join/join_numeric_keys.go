@@ -122,7 +122,7 @@ func convertKey(in *operators.PlanInput, input int, key *verb.Key, like []column
 		key.Names[i] = to.Name
 		key.Indexes[i] = c.to
 		all, stage.Columns[0] = append(all, c), append(stage.Columns[0], from.Name)
-		stage.Notes = append(stage.Notes, operators.Note{Text: "on: " + text, Mode: string(c.program.Mode()), Zone: "UTC"})
+		stage.Notes = append(stage.Notes, operators.Note{Name: "on", Text: text, Mode: string(c.program.Mode()), Zone: "UTC"})
 	}
 	if all == nil {
 		return nil, nil

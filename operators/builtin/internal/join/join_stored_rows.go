@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -37,28 +37,27 @@ type lister struct {
 }
 
 // StoredRows implements operator.Lister.
-func (l *lister) StoredRows(layout statestore.StateLayout, input int) *operator.StoredRows {
-	text, only := operator.SplitLayout(layout.Text)
-	groups := operator.LayoutGroups(text)
+func (l *lister) StoredRows(layout statelayout.Stored, input int) *operator.StoredRows {
+	stream, stored := layout.Input(0), layout.Input(1) // of a stream-table join
 	switch {
-	case input < len(only) && only[input] != nil: // only some columns are stored; the upstream table has the whole rows
+	case layout.Input(input).Only != nil: // the upstream table has the whole rows
 		return nil
-	case strings.HasPrefix(text, "join all rows of streams on ") && layout.Version == regularVersion && len(groups) >= 4:
-		return l.appendingRows(groups[input], groups[2+input], input)
-	case strings.HasPrefix(text, "join tables on ") && layout.Version == regularVersion && len(groups) >= 5:
-		return l.tablesRows(text, groups, input)
-	case len(groups) < 2 || layout.Version > withTableVersion || !strings.Contains(text, " a table "):
+	case layout.Kind == statelayout.StreamsJoin && layout.Version == regularVersion:
+		return l.appendingRows(layout.Input(input), input)
+	case layout.Kind == statelayout.TablesJoin && layout.Version == regularVersion:
+		return l.tablesRows(layout.Layout, input)
+	case !layout.JoinsTable() || layout.Version > withTableVersion:
 		return nil
 	case l.waits && l.in.Tables[input] == nil:
 		return l.waitingRows(input)
 	case l.in.Tables[input] == nil:
 		return nil
-	case strings.Contains(text, " with the rows by ") && len(groups) >= 4:
-		return l.lookupTableRows(groups[2], groups[3], input)
-	case groups[0] == braced(l.keys[1-input]) && isKey(l.keys[input], l.in.Tables[input].Key):
-		return l.lookupTableRows(braced(l.keys[input]), groups[1], input)
+	case layout.Kind == statelayout.IndexedJoin:
+		return l.lookupTableRows(stored, stored.TableKey, input)
+	case statelayout.SameColumns(stream.Key, l.keys[1-input].Layout()) && isKey(l.keys[input], l.in.Tables[input].Key):
+		return l.lookupTableRows(stored, l.keys[input].Names, input)
 	case len(l.in.Tables[input].Key) == 1: // the layout does not record the order of the columns of a longer key
-		return l.lookupTableRows("{"+l.in.Tables[input].Key[0]+"}", groups[1], input)
+		return l.lookupTableRows(stored, l.in.Tables[input].Key, input)
 	}
 	return nil
 }
@@ -71,16 +70,14 @@ func (l *lister) TableKey(input int) []string {
 	return l.in.Tables[input].Key
 }
 
-func braced(k verb.Key) string { return "{" + k.String() + "}" }
-
-// side parses two groups of a state layout. It returns the stored schema of an input, and the indexes of the key's
-// columns in that schema. The schema is nil if either group cannot be parsed.
-func (l *lister) side(keyGroup, schemaGroup string, input int) (*columnar.Schema, []int) {
-	schema := operator.GroupSchema(schemaGroup, l.in.Inputs[input])
+// side returns the stored schema of an input, and the indexes of some columns in that schema. The schema is nil if
+// either is unknown.
+func (l *lister) side(stored statelayout.Input, columns []string, input int) (*columnar.Schema, []int) {
+	schema := stored.Schema(l.in.Inputs[input])
 	if schema == nil {
 		return nil, nil
 	}
-	key, ok := operator.GroupColumns(keyGroup, schema)
+	key, ok := statelayout.Indexes(columns, schema)
 	if !ok {
 		return nil, nil
 	}
@@ -97,8 +94,8 @@ func (l *lister) missesNulls(schema *columnar.Schema, on []int, input int) bool 
 }
 
 // appendingRows returns the rows of an appendingJoin. Right rows are stored without the columns of their key.
-func (l *lister) appendingRows(onGroup, schemaGroup string, input int) *operator.StoredRows {
-	schema, on := l.side(onGroup, schemaGroup, input)
+func (l *lister) appendingRows(stored statelayout.Input, input int) *operator.StoredRows {
+	schema, on := l.side(stored, statelayout.Names(stored.Key), input)
 	if schema == nil || l.missesNulls(schema, on, input) {
 		return nil
 	}
@@ -131,26 +128,18 @@ func buffersOf(all []*columnar.Buffer, columns []int) (of, others []*columnar.Bu
 }
 
 // tablesRows returns the rows of a tablesJoin or an existenceJoin.
-func (l *lister) tablesRows(text string, groups []string, input int) *operator.StoredRows {
-	bothMany, schemas := strings.Contains(text, groups[2]+" and right by {"), groups[3:]
-	if bothMany {
-		schemas = groups[4:]
+func (l *lister) tablesRows(was statelayout.Layout, input int) *operator.StoredRows {
+	stored, bothMany := was.Input(input), was.Input(0).Many && was.Input(1).Many
+	kind := operator.StreamRows
+	if stored.Table {
+		kind = operator.TableRows
 	}
-	if len(schemas) < 2 {
-		return nil
+	if isExistence(was.Keep) && input == 1 {
+		return l.existenceRows(stored, kind)
 	}
-	_, rest, _ := strings.Cut(text, schemas[0]+" and "+schemas[1]+", keep ")
-	keep, _, _ := strings.Cut(rest, ",")
-	kind := operator.TableRows
-	if strings.Contains(rest, ", "+sideNames[input]+" is a stream") {
-		kind = operator.StreamRows
-	}
-	if isExistence(keep) && input == 1 {
-		return l.existenceRows(groups[1], schemas[1], kind)
-	}
-	schema, on := l.side(groups[input], schemas[input], input)
-	many := strings.Contains(text, groups[1]+", "+sideNames[input]+" by {")
-	kept := keep == keepFull || keep == sideNames[input]
+	schema, on := l.side(stored, statelayout.Names(stored.Key), input)
+	many := stored.Many && !(bothMany && input == 1)
+	kept := was.Keep == keepFull || was.Keep == sideNames[input]
 	if schema == nil || !many && !kept && l.missesNulls(schema, on, input) {
 		return nil
 	}
@@ -178,8 +167,8 @@ func (l *lister) tablesRows(text string, groups []string, input int) *operator.S
 
 // existenceRows returns the right rows of an existenceJoin. They have only the columns of `on` and `where`, so the
 // edited join must read the same columns.
-func (l *lister) existenceRows(onGroup, readGroup string, kind operator.RowsKind) *operator.StoredRows {
-	if l.read == nil || onGroup != braced(l.keys[1]) || readGroup != braced(*l.read) {
+func (l *lister) existenceRows(stored statelayout.Input, kind operator.RowsKind) *operator.StoredRows {
+	if l.read == nil || !statelayout.SameColumns(stored.Key, l.keys[1].Layout()) || !statelayout.SameColumns(stored.Rows, l.read.Layout()) {
 		return nil
 	}
 	var columns []columnar.Column
@@ -203,8 +192,8 @@ func (l *lister) existenceRows(onGroup, readGroup string, kind operator.RowsKind
 }
 
 // lookupTableRows returns the rows of the table that a stream-table join has stored.
-func (l *lister) lookupTableRows(keyGroup, schemaGroup string, input int) *operator.StoredRows {
-	schema, key := l.side(keyGroup, schemaGroup, input)
+func (l *lister) lookupTableRows(stored statelayout.Input, tableKey []string, input int) *operator.StoredRows {
+	schema, key := l.side(stored, tableKey, input)
 	if schema == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -66,21 +67,18 @@ func (c *condition) describe(plan *operators.Plan) *operators.Plan {
 	return plan
 }
 
-// layout returns the text that the condition adds to the state layout of a join whose state depends on it.
-func (c *condition) layout() string {
+// addTo returns a state layout with the condition, for a join whose state depends on it.
+func (c *condition) addTo(l statelayout.Layout) statelayout.Layout {
 	if c == nil {
-		return ""
+		return l
 	}
-	text := ", where " + verb.Unspaced(c.program.Text())
-	if zone := c.program.Zone(); zone != "" {
-		text += " in " + zone
-	}
+	l.Where = statelayout.Expression{Text: verb.Unspaced(c.program.Text()), Zone: c.program.Zone()}
 	for i, column := range c.pairs.schema.Columns { // a prefix decides which side a name means
 		if c.read[i] && c.pairs.from[i][0] < 0 {
-			text += ", " + column.Name + " of the right"
+			l.Inputs[1].InWhere = append(l.Inputs[1].InWhere, column.Name)
 		}
 	}
-	return text
+	return l
 }
 
 func errClash(at spec.Pos, column string) error {

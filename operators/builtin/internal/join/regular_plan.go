@@ -47,11 +47,9 @@ func planRegular(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	for input, side := range sideNames {
-		if streams[input] {
-			plan.FollowsTables = true
-			plan.StateLayout += ", " + side + " is a stream"
-		}
+	plan.FollowsTables = streams[0] || streams[1]
+	for input, isStream := range streams {
+		plan.StateLayout.Inputs[input].Table = !isStream
 	}
 	return plan, addFinal(plan, in, on, identified)
 }

@@ -3,9 +3,9 @@ package join
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,7 +24,7 @@ func planAppending(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, err
 		Output: shape.schema, Through: shape.through(in.Inputs),
 		Class: operators.Exact, SetClass: true, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: regularVersion,
-		StateLayout:  fmt.Sprintf("join all rows of streams on {%s} {%s}, of %s and %s", on[0], on[1], in.Inputs[0], in.Inputs[1]),
+		StateLayout:  statelayout.Layout{Kind: statelayout.StreamsJoin, Inputs: wholeRows(in, on)},
 		Keeps:        "every row of both streams, forever",
 		KeepsTraces:  true,
 		New: func() (operators.Operator, error) {

@@ -34,7 +34,7 @@ var timeType = columnar.Type{Kind: columnar.Int64}
 // wait.
 func planByCommit(plan *operators.Plan, in operators.PlanInput, stream int) (*columnar.Schema, error) {
 	plan.ByCommit, plan.Timing = true, nil
-	plan.StateLayout += ", as of the commit"
+	plan.StateLayout.ByCommit = true
 	plan.Keeps = "the latest row of each key of the table; the stream's rows until their transaction is complete"
 	if v := in.Config.Get("lateness"); v.Set {
 		w := spec.Errorf(v.Pos, "join-lateness", "lateness has no effect: a row sees the table as of its commit, and is never late here")

@@ -3,8 +3,8 @@ package join
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -78,7 +78,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
 		StateVersion:   withTableVersion,
 		OldestState:    1,
-		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
+		StateLayout:    statelayout.Layout{Kind: statelayout.LatestJoin, Inputs: []statelayout.Input{{Key: on[stream].Layout()}, {Rows: statelayout.Rows(in.Inputs[other])}}},
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		BeforeEach:     stages,
@@ -108,12 +108,14 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	// Each kind of join keeps the layout under which state version 1 stored it. That version held a derived table's
 	// rows without times, which makes them valid from the beginning of time.
 	if timed && changes && !derived && !in.ByCommit {
-		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[other])
+		plan.StateLayout.Kind = statelayout.AsOfJoin
 	}
 	if !keyed {
 		plan.Keeps += "; an index of the table by the columns of on"
-		plan.StateLayout = fmt.Sprintf("join {%s} with the rows by {%s} of a table by {%s} of %s, partitioned by {%s}, reads changes: %t, lookup: %t",
-			on[stream], on[other], strings.Join(in.Tables[other].Key, ", "), in.Inputs[other], routed[other], changes, plan.Lookup)
+		plan.StateLayout.Kind, plan.StateLayout.Lookup = statelayout.IndexedJoin, plan.Lookup
+		stored := &plan.StateLayout.Inputs[1]
+		stored.Key, stored.TableKey = on[other].Layout(), in.Tables[other].Key
+		stored.Partition, stored.Changes = routed[other].Layout(), changes
 	}
 	held := in.Inputs[stream]
 	if in.ByCommit {

@@ -4,11 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -40,14 +39,15 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 	for _, c := range values {
 		read.Columns = append(read.Columns, in.Inputs[1].Columns[c])
 	}
+	sides := wholeRows(in, on)
+	sides[0].Many, sides[0].TableKey, sides[1].Rows = true, left.Key, read.Layout()
 	return where.describe(&operators.Plan{
 		Output: shape.schema, Through: shape.through(in.Inputs),
 		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: regularVersion,
-		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, left by {%s}, of %s and {%s}, keep %s%s", on[0], on[1],
-			strings.Join(left.Key, ", "), in.Inputs[0], read, keep, where.layout()),
-		Keeps:       keptRows(0, streams[0]) + "; of the right one, the distinct values that on and where read",
-		KeepsTraces: true,
+		StateLayout:  where.addTo(statelayout.Layout{Kind: statelayout.TablesJoin, Keep: keep, Inputs: sides}),
+		Keeps:        keptRows(0, streams[0]) + "; of the right one, the distinct values that on and where read",
+		KeepsTraces:  true,
 		New: func() (operators.Operator, error) {
 			j := &existenceJoin{matched: keep == keepMatched, condition: where, stored: stored, on: on[1].Indexes,
 				element: slices.Concat(on[1].Indexes, values), onKinds: verb.Kinds(on[0].Columns), out: table.NewChanges(shape.schema)}

@@ -1,10 +1,9 @@
 package join
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -53,9 +52,11 @@ func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*opera
 		return nil, err
 	}
 	s.narrowing = planNarrowing(in, on, s.where, [2][]string{in.Tables[0].Key, in.Tables[1].Key})
-	layout := sideNames[s.many] + " by {" + strings.Join(in.Tables[s.many].Key, ", ") + "}"
-	if s.bothMany {
-		layout += " and right by {" + strings.Join(in.Tables[1].Key, ", ") + "}"
+	sides := wholeRows(in, on)
+	for input := range sides {
+		if s.bothMany || input == s.many {
+			sides[input].Many, sides[input].TableKey = true, in.Tables[input].Key
+		}
 	}
 	var keeps string
 	if streams[0] || streams[1] {
@@ -66,7 +67,7 @@ func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*opera
 		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		Unordered:    s.pairsShareKeys(),
 		StateVersion: regularVersion,
-		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep, s.where.layout()),
+		StateLayout:  s.where.addTo(statelayout.Layout{Kind: statelayout.TablesJoin, Keep: keep, Inputs: sides}),
 		Keeps:        keeps,
 		KeepsTraces:  true,
 		New: func() (operators.Operator, error) {
@@ -75,6 +76,14 @@ func planTables(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*opera
 			return j, nil
 		},
 	}), nil
+}
+
+// wholeRows describes the inputs of a join that stores all their columns, for its state layout.
+func wholeRows(in operators.PlanInput, on [2]verb.Key) (sides []statelayout.Input) {
+	for input, schema := range in.Inputs {
+		sides = append(sides, statelayout.Input{Key: on[input].Layout(), Rows: statelayout.Rows(schema)})
+	}
+	return sides
 }
 
 func errNoKey(at spec.Pos, side string) error {

@@ -82,7 +82,7 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 	// whose partial matches follow each other without a pause.
 	plan.Timing.Reach = p.within + 1
 	plan.Timing.ReportsSilence = p.steps[len(p.steps)-1].absent
-	plan.StateLayout += fmt.Sprintf(" of {%s} %s", p.describe(plan.Columns[0]), p)
+	p.completeLayout(&plan.StateLayout, plan.Columns[0])
 	kept := "the"
 	if p.maxPartial > 0 {
 		kept = fmt.Sprint("up to ", p.maxPartial)

@@ -1,11 +1,10 @@
 package match
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -190,27 +189,29 @@ func (p *pattern) columnsRead() (names []string) {
 	return names
 }
 
-// String formats what gives partial matches their meaning, for the state's layout.
-func (p *pattern) String() string {
-	parts := make([]string, len(p.steps))
-	for i, s := range p.steps {
-		var kept []string
-		for _, column := range s.kept {
-			kept = append(kept, p.input.Columns[column].Name)
+// completeLayout adds to a state layout what gives partial matches their meaning. waiting lists the columns of the
+// rows that wait for the watermark.
+func (p *pattern) completeLayout(l *statelayout.Layout, waiting []string) {
+	l.Kind, l.Inputs[0].Rows = statelayout.Match, p.describe(waiting)
+	l.Window = statelayout.Window{Kind: statelayout.Within, Size: statelayout.Micros(p.within)}
+	for _, s := range p.steps {
+		step := statelayout.Step{Name: s.name, Absent: s.absent}
+		if !s.absent {
+			var kept []string
+			for _, column := range s.kept {
+				kept = append(kept, p.input.Columns[column].Name)
+			}
+			step.Times, step.Kept = s.times, p.describe(kept)
 		}
-		parts[i] = fmt.Sprintf("%d %s {%s}", s.times, s.name, p.describe(kept))
-		if s.absent {
-			parts[i] = "no " + s.name
-		}
+		l.Steps = append(l.Steps, step)
 	}
-	return fmt.Sprintf("within %s: %s", verb.Duration(p.within), strings.Join(parts, ", "))
 }
 
-// describe formats input columns with their types.
-func (p *pattern) describe(names []string) string {
+// describe returns input columns with their types.
+func (p *pattern) describe(names []string) []statelayout.Column {
 	var k verb.Key
 	for _, name := range names {
 		k.Columns = append(k.Columns, p.input.Columns[p.input.Index(name)])
 	}
-	return k.String()
+	return k.Layout()
 }

@@ -32,7 +32,7 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			for _, i := range schema.Find(name) {
 				columns = append(columns, verb.OutColumn{Column: renamed[i], Entry: e.Key, Input: i})
 			}
-			notes = append(notes, operators.Note{Text: e.Key + ": " + name, Mode: string(expr.Columns)})
+			notes = append(notes, operators.Note{Name: e.Key, Text: name, Mode: string(expr.Columns)})
 			continue
 		}
 		p, err := expr.Compile(e.Value.Text, schema, verb.ObjectOptions(e.Value))

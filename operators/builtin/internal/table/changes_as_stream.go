@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/internal/contract/naming"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -65,7 +66,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 	timed := len(in.Watermarks) > 0 && in.Watermarks[0]
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(c.Schema), Class: operators.Arrival, Key: [][]string{table.Key}, EmitsChanges: true,
-		StateVersion: 1, StateLayout: "changes",
+		StateVersion: 1, StateLayout: statelayout.Layout{Kind: statelayout.Changes},
 		KeepsEventTime: timed, KeepsTraces: true,
 		Holds: func([][]string) traits.HeldRows { return rowbuffer.Audit(rowbuffer.Buffer{Needs: output.Columns}) },
 		New: func() (operators.Operator, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -19,7 +20,7 @@ func planGather(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	return &operators.Plan{
 		Output: schema, Table: table, Class: operators.Convergent, Key: [][]string{table.Key}, Regroups: true,
-		StateVersion: 1, StateLayout: "gather",
+		StateVersion: 1, StateLayout: statelayout.Layout{Kind: statelayout.Gather},
 		KeepsTraces: true,
 		New: func() (operators.Operator, error) {
 			return &gather{columns: verb.AllColumns(schema), out: NewChanges(schema)}, nil

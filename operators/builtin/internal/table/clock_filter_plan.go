@@ -5,20 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
-)
-
-// These are parts of the text of a clockFilter's state layout.
-const (
-	clockStreamPrefix = "rows by the clock of a stream "
-	shiftsPrefix      = " shifted by "
 )
 
 // clockPlan is the plan of a filter whose condition calls now().
@@ -29,9 +23,9 @@ type clockPlan struct {
 	bounds   []expr.ClockBound
 	others   *expr.Program // the terms without now()
 
-	stateLayout string
-	options     expr.Options
-	calls       []operator.Call // see operator.ClockFilter
+	layout  statelayout.Layout
+	options expr.Options
+	calls   []operator.Call // see operator.ClockFilter
 }
 
 // PlanClockFilter plans a filter whose condition reads the clock.
@@ -71,16 +65,14 @@ func PlanClockFilter(in operators.PlanInput, where spec.Value) (*operators.Plan,
 	if !slices.ContainsFunc(p.bounds, func(b expr.ClockBound) bool { return !b.Enters }) {
 		keeps = "every row, since none leaves by the clock"
 	}
-	layout := p.layout(table.Key, whole.Zone())
-	p.stateLayout = layout + p.shifts()
+	p.layout = p.describe(table.Key, whole.Zone())
 	return &operators.Plan{
 		Before: hashing, Output: p.output, Through: verb.AllThrough(input), Table: table, Key: [][]string{table.Key},
 		Class: operators.Convergent, ReadsClock: true, FollowsTables: p.ofStream, KeepsTraces: true,
 		MayFail: p.others.MayFail() || verb.AnyMayFail(p.values()),
 		Notes:   []operators.Note{verb.Note("filter", whole)}, Keeps: keeps,
-		StateVersion: tableStateVersion, StateLayout: p.stateLayout,
-		ReadsLayout: func(stored string) error { return p.checkEdit(layout, stored) },
-		New:         func() (operators.Operator, error) { return newClockFilter(p), nil },
+		StateVersion: tableStateVersion, StateLayout: p.layout, ReadsLayout: p.checkEdit,
+		New: func() (operators.Operator, error) { return newClockFilter(p), nil },
 	}, nil
 }
 
@@ -112,44 +104,35 @@ func (p *clockPlan) values() (all []*expr.Program) {
 	return all
 }
 
-// layout returns the text of the state layout, without the bounds' shifts, which follow it.
-func (p *clockPlan) layout(key []string, zone string) string {
-	words := []string{clockStreamPrefix + p.output.String()}
+// describe returns the state layout.
+func (p *clockPlan) describe(key []string, zone string) statelayout.Layout {
+	expression := func(e *expr.Program) statelayout.Expression {
+		return statelayout.Expression{Text: e.Canonical(), Exact: e.ExactLiterals()}
+	}
+	input := statelayout.Input{Rows: statelayout.Rows(p.output)}
 	if !p.ofStream {
-		words[0] = fmt.Sprintf("rows by the clock of a table %s by {%s}", p.output, strings.Join(key, ", "))
+		input.Table, input.TableKey = true, key
 	}
-	words = append(words, "where", p.others.Canonical()+verb.Exactness(p.others))
+	l := statelayout.Layout{Kind: statelayout.ClockFilter, Inputs: []statelayout.Input{input}, Where: expression(p.others), Zone: zone}
 	for _, b := range p.bounds {
-		when := "until"
-		if b.Enters {
-			when = "once"
-		}
-		words = append(words, when, b.Clock.Canonical(), "passes", b.Value.Canonical()+verb.Exactness(b.Value))
+		l.Bounds = append(l.Bounds, statelayout.ClockBound{Enters: b.Enters, Clock: b.Clock.Canonical(), Shift: b.Shift, Value: expression(b.Value)})
 	}
-	if zone != "" {
-		words = append(words, "in", zone)
-	}
-	return strings.Join(words, " ") + shiftsPrefix
-}
-
-func (p *clockPlan) shifts() string {
-	var all []string
-	for _, b := range p.bounds {
-		all = append(all, strconv.FormatInt(b.Shift, 10))
-	}
-	return strings.Join(all, ", ")
+	return l
 }
 
 // checkEdit returns an error unless this plan can use state with the layout stored. Only the shifts may differ, and
 // they may only have risen: raising a cutoff is the same as letting time pass.
-func (p *clockPlan) checkEdit(layout, stored string) error {
-	text, same := strings.CutPrefix(stored, layout)
-	shifts := strings.Split(text, ", ")
-	if !same || len(shifts) != len(p.bounds) {
+func (p *clockPlan) checkEdit(stored statelayout.Layout) error {
+	shifted := stored
+	shifted.Bounds = slices.Clone(stored.Bounds)
+	for i := range min(len(stored.Bounds), len(p.bounds)) {
+		shifted.Bounds[i].Shift = p.bounds[i].Shift
+	}
+	if !shifted.Equal(p.layout) {
 		return errors.New("its condition or the columns of its input have changed, and it holds only the rows that the old version needed")
 	}
 	for i, b := range p.bounds {
-		if was, err := strconv.ParseInt(shifts[i], 10, 64); err != nil || b.Shift < was {
+		if b.Shift < stored.Bounds[i].Shift {
 			return errors.New("a bound now lies further back, among rows that the clock has already passed")
 		}
 	}

@@ -3,11 +3,9 @@ package table
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -48,13 +46,12 @@ func (f *clockFilter) scan(span statestore.Span, asInput bool, out operators.Out
 
 // StoredRows implements operator.Lister. It lets the stored rows of a stream survive an edit, even if the source no
 // longer has them.
-func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
-	groups := operator.LayoutGroups(layout.Text)
-	if !f.ofStream || !strings.HasPrefix(layout.Text, clockStreamPrefix) || layout.Version != tableStateVersion || len(groups) == 0 {
+func (f *clockFilter) StoredRows(layout statelayout.Stored, _ int) *operator.StoredRows {
+	if !f.ofStream || !filtersStream(layout.Layout) || layout.Version != tableStateVersion {
 		return nil
 	}
 	old := *f.clockPlan
-	if old.output = operator.GroupSchema(groups[0], f.output); old.output == nil {
+	if old.output = layout.Input(0).Schema(f.output); old.output == nil {
 		return nil
 	}
 	return &operator.StoredRows{Kind: operator.WinningRows, Schema: old.output, List: func(v *statestore.View, out operators.Output) error {
@@ -70,9 +67,9 @@ func (f *clockFilter) StoredRows(layout statestore.StateLayout, _ int) *operator
 func (f *clockFilter) Calls() []operator.Call { return f.calls }
 
 // FirstKept implements operator.ClockFilter.
-func (f *clockFilter) FirstKept(layout string, now int64) map[string]int64 {
+func (f *clockFilter) FirstKept(layout statelayout.Layout, now int64) map[string]int64 {
 	bounds := f.bounds
-	if layout != f.stateLayout {
+	if !layout.Equal(f.layout) {
 		bounds = f.boundsOf(layout)
 	}
 	kept := map[string]int64{}
@@ -85,25 +82,22 @@ func (f *clockFilter) FirstKept(layout string, now int64) map[string]int64 {
 	return kept
 }
 
-// layoutBound matches the word that begins each bound in the text of a state layout.
-var layoutBound = regexp.MustCompile(` (until|once) `)
+// filtersStream reports whether a layout is that of a clockFilter over a stream.
+func filtersStream(l statelayout.Layout) bool {
+	return l.Kind == statelayout.ClockFilter && !l.Input(0).Table
+}
 
-// boundsOf parses the state layout of a filter over a stream, and returns the bounds that make rows leave. It skips a
-// bound that it cannot parse.
-func (f *clockFilter) boundsOf(layout string) (bounds []expr.ClockBound) {
-	rest, shiftList, _ := strings.Cut(layout, shiftsPrefix)
-	shifts, starts := strings.Split(shiftList, ", "), layoutBound.FindAllStringSubmatchIndex(rest, -1)
-	if !strings.HasPrefix(layout, clockStreamPrefix) || len(starts) < len(shifts) {
+// boundsOf returns the bounds that make rows leave a filter over a stream with the given layout. It skips a bound that
+// does not compile for the present input.
+func (f *clockFilter) boundsOf(layout statelayout.Layout) (bounds []expr.ClockBound) {
+	if !filtersStream(layout) {
 		return nil
 	}
-	for i, at := range slices.Backward(starts[len(starts)-len(shifts):]) { // a string in another term can look like a bound
-		text, _, _ := strings.Cut(rest[at[1]:], " in ") // cut off the time zone
-		clock, value, _ := strings.Cut(text, " passes ")
-		found, _, err := expr.CompileBounds(fmt.Sprintf("%s + (%s) <= %s", clock, shifts[i], value), f.output, f.options)
-		if err == nil && rest[at[2]:at[3]] == "until" {
+	for _, b := range layout.Bounds {
+		found, _, err := expr.CompileBounds(fmt.Sprintf("%s + (%d) <= %s", b.Clock, b.Shift, b.Value.Text), f.output, f.options)
+		if err == nil && !b.Enters {
 			bounds = append(bounds, found...)
 		}
-		rest = rest[:at[0]]
 	}
 	return bounds
 }

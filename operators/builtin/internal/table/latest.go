@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/contract/forecast"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -31,9 +32,9 @@ type Latest struct {
 	keyIndexes   []int
 	valueColumns []int // columns that are not in the key
 	eval         *verb.Evaluator
-	order        int    // index in eval of the `order` expression; -1 for none
-	remove       int    // index in eval of the `delete` expression; -1 for none
-	layout       string // the state layout, if this Latest is a table operator
+	order        int                // index in eval of the `order` expression; -1 for none
+	remove       int                // index in eval of the `delete` expression; -1 for none
+	layout       statelayout.Layout // set if this Latest is a table operator
 
 	dropsTombstones bool // the watermark ends a tombstone
 

@@ -2,11 +2,11 @@ package table
 
 import (
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -91,11 +91,8 @@ func planHashing(input *columnar.Schema, name string) (*operators.Plan, error) {
 	}, nil
 }
 
-func numberedLayout(output *columnar.Schema, ofTable bool) string {
-	if ofTable {
-		return fmt.Sprintf("numbered rows of a table %s", output)
-	}
-	return fmt.Sprintf("numbered rows of a stream %s", output)
+func numberedLayout(output *columnar.Schema, ofTable bool) statelayout.Layout {
+	return statelayout.Layout{Kind: statelayout.NumberedRows, Inputs: []statelayout.Input{{Rows: statelayout.Rows(output), Table: ofTable}}}
 }
 
 // rowHasher adds a last column with each row's RowHash.

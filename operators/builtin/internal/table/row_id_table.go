@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -257,12 +258,12 @@ func (n *rowIDTable) scan(span statestore.Span, asInput bool, out operators.Outp
 
 // StoredRows implements operator.Lister. The listed hashes are computed from the stored columns. An input table must
 // still have exactly those columns, or its retractions would not find their rows.
-func (n *rowIDTable) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
+func (n *rowIDTable) StoredRows(layout statelayout.Stored, _ int) *operator.StoredRows {
 	rows := &operator.StoredRows{Kind: operator.TableRows, Schema: n.out.schema}
-	if groups := operator.LayoutGroups(layout.Text); !n.ofTable && len(groups) == 1 {
-		rows.Kind, rows.Schema = operator.StreamRows, operator.GroupSchema(groups[0], n.out.schema)
+	if !n.ofTable {
+		rows.Kind, rows.Schema = operator.StreamRows, layout.Input(0).Schema(n.out.schema)
 	}
-	if rows.Schema == nil || layout.Version != tableStateVersion || layout.Text != numberedLayout(rows.Schema, n.ofTable) {
+	if rows.Schema == nil || layout.Version != tableStateVersion || !layout.Equal(numberedLayout(rows.Schema, n.ofTable)) {
 		return nil
 	}
 	schema := rows.Schema

@@ -2,9 +2,9 @@ package table
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -12,46 +12,30 @@ import (
 
 // This file lists the rows in a table's state, so that an edited pipeline can be filled from them; see operator.Lister.
 
-// ofTablePrefix begins the layout of a table whose input is a table.
-const ofTablePrefix = "rows of a "
-
-// storedTable is the layout of a table operator, parsed.
-type storedTable struct {
-	schema *columnar.Schema
-	key    []int
-	order  string // the rest of the layout after the schema, which describes `order`
-}
-
-// parseTable parses the state layout of a table operator, and returns nil for any other layout. present is the schema
-// that the operator's input has now.
-func parseTable(layout string, present *columnar.Schema) *storedTable {
-	groups := operator.LayoutGroups(layout)
-	if !strings.HasPrefix(layout, "table by ") || len(groups) < 2 {
-		return nil
+// storedTable returns the schema of a stored table operator, and the indexes of its key. The schema is nil for any other
+// layout. present is the schema that the operator's input has now.
+func storedTable(layout statelayout.Stored, present *columnar.Schema) (*columnar.Schema, []int) {
+	schema := layout.Input(0).Schema(present)
+	if layout.Kind != statelayout.Table || layout.Version != tableStateVersion || schema == nil {
+		return nil, nil
 	}
-	t := &storedTable{schema: operator.GroupSchema(groups[1], present)}
-	if t.schema == nil {
-		return nil
+	key, ok := statelayout.Indexes(layout.Input(0).TableKey, schema)
+	if !ok {
+		return nil, nil
 	}
-	var ok bool
-	if t.key, ok = operator.GroupColumns(groups[0], t.schema); !ok {
-		return nil
-	}
-	_, t.order, _ = strings.Cut(layout, " of "+groups[1])
-	return t
+	return schema, key
 }
 
 // StoredRows implements operator.Lister. State has only the latest rows, so `key` and `order` must be unchanged. The
 // listed rows keep their event times. Tombstones and the times at which keys expire are not listed, so StoredRows
 // returns nil for a table with `expire`, or with both `order` and `delete`.
-func (l *Latest) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
-	t := parseTable(layout.Text, l.out.schema)
-	if t == nil || layout.Version != tableStateVersion || l.expires.after > 0 || l.order >= 0 && l.remove >= 0 ||
-		strings.Replace(layout.Text, " of "+t.schema.String(), " of "+l.out.schema.String(), 1) != l.layout {
+func (l *Latest) StoredRows(layout statelayout.Stored, _ int) *operator.StoredRows {
+	schema, key := storedTable(layout, l.out.schema)
+	if schema == nil || l.expires.after > 0 || l.order >= 0 && l.remove >= 0 || !layout.EqualButRows(l.layout) {
 		return nil
 	}
-	return &operator.StoredRows{Kind: operator.WinningRows, Schema: t.schema, List: func(v *statestore.View, out operators.Output) error {
-		was := NewLookup(t.schema, t.key)
+	return &operator.StoredRows{Kind: operator.WinningRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error {
+		was := NewLookup(schema, key)
 		if err := was.OpenRows(v); err != nil {
 			return err
 		}
@@ -84,22 +68,20 @@ func (o *timedOutput) Emit(b *columnar.Batch) error {
 }
 
 // StoredRows implements operator.Lister.
-func (r *rekeyed) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
-	text, ofTable := strings.CutPrefix(layout.Text, ofTablePrefix)
-	t := parseTable(text, r.out.schema)
-	if t == nil || !ofTable || layout.Version != tableStateVersion {
+func (r *rekeyed) StoredRows(layout statelayout.Stored, _ int) *operator.StoredRows {
+	schema, key := storedTable(layout, r.out.schema)
+	if schema == nil || !layout.Input(0).Table {
 		return nil
 	}
-	was := newRekeyed(t.schema, t.key, nil, -1, -1)
-	if at := strings.LastIndex(t.order, ": "); at >= 0 {
-		name, _, _ := strings.Cut(t.order[at+2:], " in ")
-		order, err := columnar.ParseType(name)
+	was := newRekeyed(schema, key, nil, -1, -1)
+	if len(layout.Order) > 0 {
+		order, err := columnar.ParseType(layout.Order[0].Type)
 		if err != nil {
 			return nil
 		}
 		was.ranked = []columnar.Kind{order.Kind}
 	}
-	return &operator.StoredRows{Kind: operator.TableRows, Schema: t.schema, List: was.listElements}
+	return &operator.StoredRows{Kind: operator.TableRows, Schema: schema, List: was.listElements}
 }
 
 func (r *rekeyed) listElements(v *statestore.View, out operators.Output) error {

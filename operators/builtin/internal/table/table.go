@@ -2,10 +2,9 @@ package table
 
 import (
 	_ "embed"
-	"fmt"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -59,7 +58,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		StateVersion: tableStateVersion,
 		KeepsTraces:  true,
 	}
-	layout := fmt.Sprintf("table by {%s} of %s", strings.Join(key.Names, ", "), schema)
+	layout := statelayout.Layout{Kind: statelayout.Table, Inputs: []statelayout.Input{{Rows: statelayout.Rows(schema), Table: in.Tables[0] != nil, TableKey: key.Names}}}
 	var programs []*expr.Program
 	optional := func(field string, want columnar.Kind) (index int) {
 		if v := c.Get(field); v.Set {
@@ -76,10 +75,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		if p.Type().Nested() {
 			c.Errorf(c.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values())
 		}
-		layout += fmt.Sprintf(" order %s: %s", verb.Unspaced(p.Text()), p.Type().Values())
-		if p.Zone() != "" {
-			layout += " in " + p.Zone()
-		}
+		layout.Order = []statelayout.Order{{Text: verb.Unspaced(p.Text()), Zone: p.Zone(), Type: p.Type().Values()}}
 	}
 	expiry := PlanExpiry(c, in, key, order >= 0, plan)
 	expiry.byOwnTime = byTime && order < 0
@@ -89,7 +85,6 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 	plan.StateLayout = layout
 	plan.MayFail = verb.AnyMayFail(programs)
 	if in.Tables[0] != nil {
-		plan.StateLayout = ofTablePrefix + layout
 		plan.Positions, plan.RisingTimes = false, false
 		plan.New = func() (operators.Operator, error) {
 			return newRekeyed(schema, key.Indexes, programs, order, remove), nil

@@ -2,9 +2,9 @@ package top
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -19,28 +19,27 @@ const streamVersion = 2
 type lister struct {
 	schema   *columnar.Schema // of the input
 	by       verb.Key
-	layout   string
+	layout   statelayout.Layout
 	retracts bool // the input is a table
 }
 
 // StoredRows implements operator.Lister. Of a stream only the top rows are left, so it must be ranked as before.
-func (l lister) StoredRows(layout statestore.StateLayout, _ int) *operator.StoredRows {
-	groups := operator.LayoutGroups(layout.Text)
-	if !strings.HasPrefix(layout.Text, "top ") || len(groups) < 2 || layout.Version > streamVersion || !strings.Contains(layout.Text, groups[0]+" of "+groups[1]) {
+func (l lister) StoredRows(layout statelayout.Stored, _ int) *operator.StoredRows {
+	if layout.Kind != statelayout.Top || layout.Window.Kind != "" || layout.Version > streamVersion {
 		return nil
 	}
-	schema := operator.GroupSchema(groups[1], l.schema)
+	schema := layout.Input(0).Schema(l.schema)
 	if schema == nil {
 		return nil
 	}
-	kinds, known := l.storedKinds(groups[0], schema)
+	kinds, known := l.storedKinds(layout.Input(0).Key, schema)
 	rows := &operator.StoredRows{Kind: operator.TableRows, Schema: schema, List: func(v *statestore.View, out operators.Output) error { return listElements(v, schema, kinds, out) }}
 	switch {
 	case !known:
 		return nil
 	case l.retracts:
 		return rows
-	case strings.Replace(layout.Text, " of "+groups[1], " of "+l.schema.String(), 1) != l.layout:
+	case !layout.EqualButRows(l.layout):
 		return nil
 	case layout.Version == streamVersion:
 		rows.List = func(v *statestore.View, out operators.Output) error { return listRanked(v, schema, out) }
@@ -50,15 +49,18 @@ func (l lister) StoredRows(layout statestore.StateLayout, _ int) *operator.Store
 }
 
 // storedKinds returns the kinds of the key that a layout describes.
-func (l lister) storedKinds(by string, schema *columnar.Schema) (kinds []columnar.Kind, known bool) {
-	if by == "{"+l.by.String()+"}" {
+func (l lister) storedKinds(by []statelayout.Column, schema *columnar.Schema) (kinds []columnar.Kind, known bool) {
+	if statelayout.SameColumns(by, l.by.Layout()) {
 		return verb.Kinds(l.by.Columns), true
 	}
-	columns, known := operator.GroupColumns(by, schema)
+	columns, known := statelayout.Indexes(statelayout.Names(by), schema)
+	if !known {
+		return nil, false
+	}
 	for _, c := range columns {
 		kinds = append(kinds, schema.Columns[c].Type.Kind)
 	}
-	return kinds, known
+	return kinds, true
 }
 
 func listElements(v *statestore.View, schema *columnar.Schema, groupKinds []columnar.Kind, out operators.Output) error {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -21,7 +21,10 @@ func planTopTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit 
 	if in.Tables[0] == nil {
 		version = streamVersion
 	}
-	layout := fmt.Sprintf("top %d by {%s} of %s order %s", limit, by, in.Inputs[0], strings.Join(order.Texts, ", "))
+	layout := statelayout.Layout{
+		Kind: statelayout.Top, Limit: limit, Order: order.Layout,
+		Inputs: []statelayout.Input{{Key: by.Layout(), Rows: statelayout.Rows(in.Inputs[0])}},
+	}
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(in.Inputs[0]), Table: &operators.Table{Key: append(slices.Clone(by.Names), rankColumn)},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.Programs), Key: [][]string{by.Names},

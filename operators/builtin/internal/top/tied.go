@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
@@ -45,8 +45,10 @@ func planTiedTable(in operators.PlanInput, by verb.Key, order *verb.Order, limit
 			}
 		}
 	}
-	layout := fmt.Sprintf("top %d with ties by {%s} of %s order %s, keyed by {%s}, keeps %s", limit, by, schema,
-		strings.Join(order.Texts, ", "), strings.Join(key, ", "), kept)
+	layout := statelayout.Layout{
+		Kind: statelayout.Top, Limit: limit, Ties: true, Order: order.Layout,
+		Inputs: []statelayout.Input{{Key: by.Layout(), Rows: statelayout.Rows(schema), Table: ofTable, TableKey: key}},
+	}
 	return &operators.Plan{
 		Output: output, Through: verb.AllThrough(schema), Table: &operators.Table{Key: key},
 		Class: operators.Convergent, MayFail: verb.AnyMayFail(order.Programs), Key: [][]string{by.Names},

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/contract/forecast"
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -87,15 +87,19 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 	}
 	by = w.key(by, schema)
 	reads := verb.ColumnsOf(schema, order.Programs, w.columns(by)...)
-	rows, kept := fmt.Sprint(limit.Rows), fmt.Sprintf("up to %d rows of each key", limit.Rows)
+	kept := fmt.Sprintf("up to %d rows of each key", limit.Rows)
 	if limit.Ties {
-		rows, kept = rows+" with ties", kept+", and those that tie with them,"
+		kept += ", and those that tie with them,"
 	}
 	return &operators.Plan{
 		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:      w.ofInput() || verb.AnyMayFail(order.Programs),
 		Timing:       w.Timing(),
-		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %s by {%s} %s order %s", rows, by, w, strings.Join(order.Texts, ", ")),
+		StateVersion: 2, OldestState: 1,
+		StateLayout: statelayout.Layout{
+			Kind: statelayout.Top, Limit: limit.Rows, Ties: limit.Ties, Order: order.Layout,
+			Inputs: []statelayout.Input{{Key: by.Layout()}}, Window: w.layout(),
+		},
 		KeepsEventTime: true,
 		Warnings:       w.warnings,
 		Keeps:          kept + " until their window is final",

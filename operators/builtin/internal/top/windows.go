@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -94,12 +95,12 @@ func (w windows) columns(by verb.Key) []string {
 	return by.Names
 }
 
-// String formats the windows for the state layout.
-func (w windows) String() string {
+// layout describes the windows for the state layout.
+func (w windows) layout() statelayout.Window {
 	if w.ofInput() {
-		return "windows of the input"
+		return statelayout.Window{Kind: statelayout.OfInput}
 	}
-	return w.Assigner.String()
+	return w.Assigner.Layout()
 }
 
 // windowEnds reads the windows of the input, and reuses its memory.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -60,6 +61,13 @@ func (s *steps) at(in calendar.Interval, t int64) calendar.Interval {
 		end = min(end, start+s.length)
 	}
 	return calendar.Interval{Start: start, End: end, Label: end}
+}
+
+func (s *steps) layout() statelayout.Grid {
+	if s.days != nil {
+		return statelayout.GridOf(s.days)
+	}
+	return statelayout.Grid{Length: statelayout.Micros(s.length)}
 }
 
 func (s *steps) String() string {

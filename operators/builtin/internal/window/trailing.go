@@ -1,9 +1,9 @@
 package window
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -88,15 +88,15 @@ func peersError(window spec.Value) error {
 	return e
 }
 
-// String formats the window for the state layout. It omits peers and how far it looks ahead, which may change.
-func (w Trailing) String() string {
+// Layout describes the window for the state layout. It omits peers and how far it looks ahead, which may change.
+func (w Trailing) Layout() statelayout.Window {
 	switch {
 	case w.Rows:
-		return fmt.Sprintf("last %d rows", w.Size)
+		return statelayout.Window{Kind: statelayout.LastRows, Rows: w.Size}
 	case w.Unlimited:
-		return "last " + unlimited
+		return statelayout.Window{Kind: statelayout.Unlimited}
 	case w.OnlyNext():
-		return next
+		return statelayout.Window{Kind: statelayout.Next}
 	}
-	return "last " + spec.DurationText(verb.Duration(w.Size))
+	return statelayout.Window{Kind: statelayout.Last, Size: statelayout.Micros(w.Size)}
 }

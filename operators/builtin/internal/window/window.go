@@ -5,8 +5,8 @@ package window
 
 import (
 	"fmt"
-	"strings"
 
+	"github.com/millrace/millrace/internal/contract/statelayout"
 	"github.com/millrace/millrace/internal/text/calendar"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -44,7 +44,7 @@ func (w *Assigner) FirstEnd(t int64) int64 {
 func (w *Assigner) Timing() *operators.Timing {
 	t := &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness, Gap: w.Gap}
 	if w.Gap == 0 { // where a session begins can depend on any earlier row
-		t.Reach, t.Grid = w.Panes*w.Grid.Longest(), w.String()
+		t.Reach, t.Grid = w.Panes*w.Grid.Longest(), w.gridID()
 	}
 	if w.Gap == 0 && w.Steps == nil {
 		t.FirstStart = func(at int64) int64 {
@@ -115,12 +115,22 @@ func (w Assigner) Unit() columnar.Unit {
 	return columnar.Microsecond
 }
 
-// String formats the windows for the state layout. It omits lateness, which may change
-// under existing state.
-func (w Assigner) String() string {
-	if w.Gap > 0 {
-		return "session " + w.Grid.String()
+// Layout describes the windows for the state layout.
+func (w Assigner) Layout() statelayout.Window {
+	switch {
+	case w.Gap > 0:
+		return statelayout.Window{Kind: statelayout.Session, Size: statelayout.Micros(w.Gap)}
+	case w.Steps != nil:
+		return statelayout.Window{Kind: statelayout.Cumulative, Grid: statelayout.GridOf(w.Grid), Step: w.Steps.layout()}
+	case w.Panes == 1:
+		return statelayout.Window{Kind: statelayout.Tumbling, Grid: statelayout.GridOf(w.Grid)}
 	}
+	return statelayout.Window{Kind: statelayout.Hopping, Size: statelayout.PeriodOf(w.Size), Grid: statelayout.GridOf(w.Grid)}
+}
+
+// gridID returns the operators.Timing.Grid of fixed windows. Rewind points are stored under it, so it must not change.
+// It is only compared, and never shown.
+func (w Assigner) gridID() string {
 	if w.Steps != nil {
 		return fmt.Sprintf("cumulative %s by %s", w.Grid, w.Steps)
 	}
@@ -138,10 +148,12 @@ func (w Assigner) TakeOverUTC(plan *operators.Plan) {
 	}
 	utc := w
 	utc.Grid = w.Grid.UTC()
-	plan.Timing.FormerLayout = strings.Replace(plan.StateLayout, w.String(), utc.String(), 1)
-	plan.ReadsLayout = func(stored string) error {
-		if stored != plan.Timing.FormerLayout {
-			return fmt.Errorf("its state has layout %q, and it now needs %q", stored, plan.StateLayout)
+	former := plan.StateLayout
+	former.Window = utc.Layout()
+	plan.Timing.FormerLayout = &former
+	plan.ReadsLayout = func(stored statelayout.Layout) error {
+		if !stored.Equal(former) {
+			return plan.StateLayout.Mismatch(stored)
 		}
 		return nil
 	}
