@@ -151,7 +151,7 @@ func awaitEmptyGroup(ctx context.Context, c *client.Client, topic *statuslog.Top
 		var names []string
 		for _, w := range workers {
 			if _, reports := topic.Board().Of(w.Name, w.Version); !reports && time.Since(began) > noReportTimeout {
-				return fmt.Errorf("worker %s of pipeline %s cannot be paused: it is of an earlier release, or lacks read and write on the topic %s; stop it first", w.Name, name, topic.Name())
+				return fmt.Errorf("worker %s of pipeline %s cannot be paused: it does not report its status, and may lack read and write on the topic %s; stop it first", w.Name, name, topic.Name())
 			}
 			names = append(names, w.Name)
 		}
@@ -171,7 +171,7 @@ func orderOf(why PauseInfo) statuslog.Order {
 	return statuslog.Order{On: true, By: statuslog.Shorten(why.By), Reason: statuslog.Shorten(why.Reason), At: why.At}
 }
 
-// openStatus reads a pipeline's status topic. It creates the topic for a pipeline that only an earlier release has run.
+// openStatus reads a pipeline's status topic. It creates the topic if the pipeline has run without one, as when ACLs denied it.
 func openStatus(ctx context.Context, cluster client.Cluster, name string) (*client.Client, *statuslog.Topic, error) {
 	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
 	if !overview.IsPipelineName(name) {

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -225,55 +222,6 @@ func TestAJoinWithinAQueryStoresWhatIsSelected(t *testing.T) {
 			if got := strings.ReplaceAll(r.storedColumns(editedVersion(query, version)), "[[] []]", "[]"); got != want {
 				r.t.Errorf("the join stores %s, want %s", got, want)
 			}
-		}
-	})
-}
-
-// The rows that killed workers have left between their shards lack the columns, so only a cut allows the refill.
-func TestWorkersOfNarrowJoinsAreUpgraded(t *testing.T) {
-	skipIfShort(t)
-	inTwinRun(t, func(r *twinRun) {
-		file := strings.ReplaceAll(r.file("p", salesJoin+byCity), ", end: latest", "") + "options: {workers: 2}\n"
-		var warned atomic.Bool
-		start := func(narrow bool, names ...string) map[string]*worker {
-			r.tune = func(o *Options) {
-				if narrow {
-					narrowAll(o)
-					return
-				}
-				o.Logger = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-					warned.CompareAndSwap(false, strings.Contains(a.Value.String(), "stop all workers cleanly once"))
-					return a
-				}}))
-			}
-			workers := map[string]*worker{}
-			for _, name := range names {
-				workers[name] = r.start(file, Options{Worker: name, Console: name})
-				time.Sleep(10 * time.Second)
-			}
-			r.awaitShards(workers[names[0]], 2)
-			return workers
-		}
-		read := func(workers map[string]*worker) string {
-			time.Sleep(10 * time.Second)
-			rows, _ := r.askOwner(workers, func(w *worker) (Rows, error) { return w.Get(r.t.Context(), "j", KeyValue{Text: "s1"}) })
-			return fmt.Sprint(rowTexts(rows))
-		}
-		r.write(0, 2)
-		for _, w := range start(true, "x", "y") {
-			w.paused.Lock()
-			r.t.Cleanup(w.paused.Unlock)
-		}
-		r.expel("x")
-		r.expel("y")
-		workers := start(false, "a", "b")
-		if got := read(workers); !strings.Contains(got, `"c1"`) || !warned.Load() {
-			r.t.Fatalf("after the crash the rows are %s, and warned is %t", got, warned.Load())
-		}
-		r.must(errors.Join(workers["a"].stop(), workers["b"].stop()))
-		warned.Store(false)
-		if got := read(start(false, "a", "b")); !strings.Contains(got, `"amount":2`) || warned.Load() {
-			r.t.Errorf("after a clean stop the rows are %s, and warned is %t", got, warned.Load())
 		}
 	})
 }

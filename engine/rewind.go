@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/shard"
@@ -156,6 +157,9 @@ func checkWorkers(ctx context.Context, s *shard.Shard) (lastRun, error) {
 	leader, reported := status.Board().Leader()
 	last := lastRun{running: len(workers) > 0, edited: reported && leader.Version != s.Version && len(workers) == 0}
 	waits := leader.Status == monitor.StatusPaused || leader.Status == monitor.StatusStarting // a killed worker seems to run
+	if i := slices.IndexFunc(workers, func(w membership.Worker) bool { return w.Version != "" && w.Format != committed.Format }); i >= 0 {
+		return last, fmt.Errorf("worker %s of pipeline %s runs another release of Millrace, so nothing was changed: rewind with the workers' release, or upgrade them first", workers[i].Name, name)
+	}
 	if last.held = status.Board().Hold.On && reported && waits; last.held {
 		workers = append(workers, membership.Worker{Name: leader.Worker, Version: leader.Version})
 	}

@@ -175,9 +175,6 @@ func (c *chain) planTo(ctx context.Context, to time.Time, margin uint64) (plans 
 			plans, m.runs = append(plans, plan), last.running || last.held
 			return err
 		})
-		if err == nil && i > 0 && m.runs && c.directory.ranEarlierRelease(m.Graph.Name) {
-			err = errors.New("its workers are of an earlier release, which cannot skip outdated records, so nothing was changed; start them with this release first")
-		}
 		if err != nil {
 			return plans[:i], err
 		}

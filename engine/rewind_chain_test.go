@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/query/outputs"
@@ -596,39 +594,6 @@ func TestARewindDownstreamAfterARescale(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Such workers would read the outdated records again.
-func TestAReaderOfAnEarlierReleaseIsNotRewound(t *testing.T) {
-	inChain(t, 1, []string{statelessPrice, reportOf("priced")}, func(c *chainSite) {
-		before := c.deployBadly("100")
-		time.Sleep(10 * time.Second)
-		values := map[string][]byte{}
-		eachRecord(c.t, c.cluster, "mended_report.splits", true, func(key, value string, _ bool) { values[key] = []byte(value) })
-		recorded := committed.NewRecorded()
-		for _, key := range []string{committed.EpochKey, committed.DeltaKey} {
-			if len(values[key]) > 0 {
-				c.must(recorded.Apply(0, []byte(key), values[key]))
-			}
-		}
-		recorded.Epoch.AtMs, recorded.Epoch.Reads = 0, nil
-		earlier, err := json.Marshal(recorded.Epoch)
-		c.must(err)
-		p := c.client.NewProducer(client.ProducerOptions{})
-		defer p.Close()
-		c.must(p.Append("mended_report.splits", 0, time.Now().UnixMilli(), []byte(committed.DeltaKey), nil))
-		c.must(p.Append("mended_report.splits", 0, time.Now().UnixMilli(), []byte(committed.EpochKey), earlier))
-		c.must(p.Flush(c.t.Context()))
-
-		err = RewindDownstream(c.t.Context(), c.mended("price"), before, PauseInfo{}, c.optionsOf)
-		if err == nil || !strings.Contains(err.Error(), "start them with this release first") {
-			c.t.Fatalf("the rewind ends with %v", err)
-		}
-		c.deploy(c.text(c.files[1], "mended", "1"))
-		time.Sleep(5 * time.Second)
-		c.rewind(before)
-		c.expectMended()
-	})
 }
 
 func TestACycleIsRewoundOnlyAlone(t *testing.T) {

@@ -67,12 +67,6 @@ func countsEachRecord(sink *dsl.Node, how committed.Reading) bool {
 	return how == committed.AsStream || how == committed.UnknownReading && sink.Table == nil
 }
 
-// ranEarlierRelease reports whether a pipeline's last commit was made by an earlier release, which did not record how
-// it reads its topics. It returns false if the caller may not read the pipeline's splits topic.
-func (d *readerDirectory) ranEarlierRelease(pipeline string) bool {
-	return slices.Contains(slices.Collect(maps.Values(d.reads[pipeline])), committed.UnknownReading)
-}
-
 // namesIn returns the sorted names of all readers, except one.
 func namesIn(readers map[string][]string, except string) []string {
 	names := slices.Concat(slices.Collect(maps.Values(readers))...)

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
@@ -434,41 +433,4 @@ func TestACauseThatEndsTwoShardsIsNamedOnce(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-}
-
-// A released worker knows no shards, and cannot open a pipeline that has been distributed.
-func TestSpreadsOnceReleasedWorkersHaveGone(t *testing.T) {
-	testseed.Slow(t)
-	inFleet(t, func(f *fleet) {
-		released := func() *client.Group {
-			return f.client.NewGroup(client.GroupOptions{Group: "p", Instance: "p/z", Topics: []string{"p.splits"}, Heartbeat: time.Second})
-		}
-		group := released()
-		ctx, cancel := context.WithCancel(f.Context())
-		defer cancel()
-		f.start(edition{"A", 2, 1})
-		f.flows()
-		var member sync.WaitGroup
-		member.Go(func() {
-			for gen, err := group.Join(ctx); err == nil; gen, err = group.Join(ctx) {
-				select {
-				case <-gen.Lost():
-				case <-ctx.Done():
-				}
-			}
-		})
-		f.start(edition{"A", 2, 1})
-		time.Sleep(10 * time.Second)
-		if f.flows(); len(f.layouts()) > 0 || !strings.Contains(f.workers()[1].Why, "earlier release") {
-			f.Errorf("the layouts are %v, and the workers %+v", f.layouts(), f.workers())
-		}
-		cancel()
-		member.Wait()
-		noError(f.T, group.Leave(f.Context()))
-		f.awaitShards(2)
-		if _, err := released().Join(f.Context()); !errors.Is(err, kerr.InconsistentGroupProtocol) {
-			f.Errorf("a released worker joins with %v", err)
-		}
-		f.expect("A", 1)
-	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/spans"
@@ -205,11 +206,10 @@ func (w *groupMembership) createTopics(ctx context.Context) error {
 // join enters the group, and begins to follow it.
 func (w *groupMembership) join() {
 	s, g := w.shard, w.options.Graph
-	warnOfNarrowJoins(g, s.Logger)
 	w.group.observeLayout(s.Last.Layout)
 	w.group.join(membership.New(membership.Options{
 		Client: s.Client, Name: g.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: w.options.SessionTimeout, Logger: s.Logger,
-		Version: s.Version, Workers: w.workers(), Partitions: g.Options.StatePartitions, Stateless: len(s.Plan.Stages) == 0,
+		Format: committed.Format, Version: s.Version, Workers: w.workers(), Partitions: g.Options.StatePartitions, Stateless: len(s.Plan.Stages) == 0,
 		Console: w.options.Console, Layout: s.Last.Layout,
 	}))
 	w.background.Go(w.supervise)

@@ -423,58 +423,12 @@ func TestEveryTakeOverReviews(t *testing.T) {
 	})
 }
 
-// A worker of an earlier release offers only roundrobin and has a transactional ID of its own.
-func TestBesideAnEarlierRelease(t *testing.T) {
-	s := newSite(t)
-	a := s.start(totalsFile, Options{Worker: "b"})
-	s.addAndExpect(1, 1)
-	earlier := client.New(connect(t, s.broker), client.Options{})
-	group := earlier.NewGroup(client.GroupOptions{Group: "p", Instance: "p/a", Topics: []string{"p.splits"}})
-	gen, err := group.Join(t.Context())
-	s.must(err)
-	if len(gen.Partitions) > 0 {
-		t.Fatal("the newcomer was given the pipeline")
-	}
-	s.addAndExpect(2, 3)
-	s.must(group.Leave(t.Context()))
-
-	open := earlier.NewTxnProducer(client.TxnOptions{TransactionalID: "p/a", Timeout: 10 * time.Minute})
-	defer open.Close()
-	s.must(errors.Join(open.Init(t.Context()), open.Append("out", 0, 1, nil, []byte("never committed")), open.Flush(t.Context())))
-	s.start(totalsFile, Options{Worker: "b"})
-	if err := a.wait(); !errors.Is(err, client.ErrFenced) {
-		t.Fatalf("the replaced worker ends with %v", err)
-	}
-	s.addAndExpect(4, 7)
-}
-
 func TestSessionIsDoubledWhileRefused(t *testing.T) {
 	s := newSite(t, kfake.GroupMinSessionTimeout(100*time.Second))
 	s.start(totalsFile, Options{SessionTimeout: time.Second})
 	s.addAndExpect(1, 1)
 	if err := s.start(totalsFile, Options{Worker: "b", SessionTimeout: 20 * time.Minute}).wait(); !strings.Contains(fmt.Sprint(err), "--session-timeout") {
 		t.Errorf("a session above the brokers' limit: %v", err)
-	}
-}
-
-func TestACLsOfAnEarlierRelease(t *testing.T) {
-	t.Parallel()
-	admin, anna := guarded(t)
-	const create = "millrace acl create --allow User:anna --operation "
-	grant(t, admin, []string{
-		create + "create,read,write --topic out --topic old.splits --topic old.changelog",
-		create + "read --group old", create + "write --transactional-id old/a",
-	})
-	src, logged := &memSource{splits: rowsFor(6, 2, 300), step: 50}, &strings.Builder{}
-	p, err := open(Options{Graph: newTestGraph("old", src).graph, Cluster: anna, StateDir: t.TempDir(), Worker: "a", Principal: "User:anna", Logger: slog.New(slog.NewTextHandler(logged, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(p.Run(t.Context()), p.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(readTopic(t, admin, "out"), expected(src.splits)) || !strings.Contains(logged.String(), create+"write --transactional-id old/0") {
-		t.Errorf("the results differ, or the log lacks the command:\n%s", logged)
 	}
 }
 

@@ -97,7 +97,7 @@ func whyUnpaused(name string, o engine.Overview) string {
 	if deaf == nil {
 		return ""
 	}
-	return fmt.Sprintf(": %s cannot be paused, being of an earlier release or without read and write on the topic %s.pipeline-status", strings.Join(deaf, " and "), name)
+	return fmt.Sprintf(": %s cannot be paused, probably for lack of read and write on the topic %s.pipeline-status", strings.Join(deaf, " and "), name)
 }
 
 // caller returns who gives the command: the log's user if there is one, or else the system's.

@@ -173,7 +173,7 @@ func whenReplayed(o engine.Overview) string {
 	case o.Pause != nil:
 		return "when the pipeline is resumed"
 	case !slices.ContainsFunc(o.Workers, func(w engine.WorkerOverview) bool { return w.Status != "" }) && o.Status == engine.StatusRunning:
-		return "when the workers are restarted, since they are of an earlier release or cannot read the pipeline's status topic"
+		return "when the workers are restarted, since they cannot read the pipeline's status topic"
 	}
 	return ""
 }

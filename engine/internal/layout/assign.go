@@ -14,7 +14,7 @@ type Claim struct {
 	Layout     *Layout `json:"layout,omitempty"` // the Summary of the newest layout that the worker has seen
 }
 
-// Assign gives every shard to a worker. Names must differ, and at least one worker must not be Released.
+// Assign gives every shard to a worker. There must be a claim, and names must differ.
 //
 //  1. A shard stays where it is, if the constraints allow that.
 //  2. A free shard goes to the worker with the fewest shards, then to the worker with the most of its state warm.

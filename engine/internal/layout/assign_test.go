@@ -13,15 +13,13 @@ import (
 )
 
 // claimsOf parses workers such as "A3:01", which has version A and `workers: 3`, and holds shards 0 and 1.
-// "~2" makes it warm for shard 2 of 3, and "old" is a released worker. They are named a, b, c and so on.
+// "~2" makes it warm for shard 2 of 3. They are named a, b, c and so on.
 func claimsOf(workers string, l *Layout) (claims []Claim) {
 	for i, text := range strings.Fields(workers) {
 		text, warm, _ := strings.Cut(text, "~")
 		text, assigned, _ := strings.Cut(text, ":")
 		c := Claim{Worker: Worker{Name: string(rune('a' + i))}, Layout: l}
-		if text != "old" {
-			c.Setup = Setup{Version: text[:1], Workers: int(text[1] - '0'), Partitions: 6}
-		}
+		c.Setup = Setup{Version: text[:1], Workers: int(text[1] - '0'), Partitions: 6}
 		for _, shard := range assigned {
 			c.Assigned = append(c.Assigned, int(shard-'0'))
 		}
@@ -42,9 +40,6 @@ func TestAssign(t *testing.T) {
 	}{
 		{"the first start", "A3 A3 A3 A3", nil, "A 3: 0 1 2 -"},
 		{"one worker keeps the pipeline whatever the versions", "B1 B1 A1:0", nil, "A 1: - - 0"},
-		{"a released worker keeps it too", "A3 A3 old:0", nil, " 1: - - 0"},
-		{"a released standby prevents distributeding", "A3:0 A3 old", nil, "A 1: 0 - -"},
-		{"a released worker gets nothing of a distributed pipeline", "old A3:1 A3:2", distributed, "A 2: - 01 2"},
 		{"the warm standby takes over", "A3:0 A3:2 A3~2 A3~1", distributed, "A 3: 0 2 - 1"},
 		{"a survivor runs two", "A3:0 A3:2~1", distributed, "A 2: 0 12"},
 		{"an idle worker relieves it", "A3:0 A3:12 A3~1", distributed, "A 3: 0 2 1"},
@@ -91,9 +86,7 @@ func randomClaims(random *rand.Rand) (claims []Claim) {
 	version := func() string { return string(rune('A' + random.IntN(versions))) }
 	for i := range 1 + random.IntN(9) {
 		c := Claim{Worker: Worker{Name: strconv.Itoa(i)}, Generation: random.Int32N(3), Warm: Set{byte(random.Uint32())}}
-		if i == 0 || random.IntN(20) > 0 {
-			c.Setup = Setup{Version: version(), Workers: max(1, values-random.IntN(2)), Partitions: partitions}
-		}
+		c.Setup = Setup{Version: version(), Workers: max(1, values-random.IntN(2)), Partitions: partitions}
 		for range random.IntN(3) {
 			c.Assigned = append(c.Assigned, random.IntN(8)-1)
 		}
@@ -120,7 +113,7 @@ func TestAssignKeepsItsRules(t *testing.T) {
 		if again := Assign(claims); !reflect.DeepEqual(again, r) {
 			t.Fatalf("seed %d: a rebalance without news turns %+v into %+v", seed, r, again)
 		}
-		if l := r.Layout.Summary(); l.Distributed() && l.Version == r.Version && r.Limit > 1 && !slices.ContainsFunc(r.Workers, Worker.Released) {
+		if l := r.Layout.Summary(); l.Distributed() && l.Version == r.Version && r.Limit > 1 {
 			if l.Epoch, l.Cut = l.Epoch+1, true; r.OutdatedBy(l) {
 				t.Fatalf("seed %d: an ordinary cut outdates %+v", seed, r)
 			}
@@ -158,7 +151,7 @@ func faultOf(r *Roster) string {
 	if len(all) != r.ShardCount() || len(slices.Compact(all)) != r.ShardCount() {
 		return "the shards are not assigned once each"
 	}
-	hasStandby := slices.ContainsFunc(r.Workers, func(w Worker) bool { return len(w.Assigned) == 0 && !w.Released() })
+	hasStandby := slices.ContainsFunc(r.Workers, func(w Worker) bool { return len(w.Assigned) == 0 })
 	for p := range int32(r.Partitions) {
 		if hasStandby && !followed[p] {
 			return "no standby follows a partition"

@@ -22,20 +22,17 @@ type Constraints struct {
 
 // decideConstraints returns the constraints for workers that are sorted by name and hold no shard twice.
 func decideConstraints(workers []Worker, l *Layout) Constraints {
-	current := slices.DeleteFunc(slices.Clone(workers), Worker.Released)
-	c := Constraints{Running: l.Count(), Partitions: current[0].Partitions, Limit: 1, Target: 1}
+	c := Constraints{Running: l.Count(), Partitions: workers[0].Partitions, Limit: 1, Target: 1}
 	if i := holderOf(workers, 0); i >= 0 {
 		c.Version = workers[i].Version
 	}
-	// A worker of a release without shards cannot open a pipeline that has been distributed, so it must be replaced
-	// first.
-	alone := len(current) < len(workers) || !slices.ContainsFunc(workers, func(w Worker) bool { return w.Workers > 1 })
+	alone := !slices.ContainsFunc(workers, func(w Worker) bool { return w.Workers > 1 })
 	if alone && !l.Distributed() {
 		c.AnyVersion, c.Runner = true, c.Version
 		return c
 	}
 	votes, laidOut := map[string]int{}, ""
-	for _, w := range current {
+	for _, w := range workers {
 		votes[w.Version]++
 	}
 	if l != nil {
@@ -46,7 +43,7 @@ func decideConstraints(workers []Worker, l *Layout) Constraints {
 		c.Version = laidOut
 	}
 	preferred := []string{c.Version, laidOut}
-	for _, w := range current {
+	for _, w := range workers {
 		preferred = append(preferred, w.Version)
 	}
 	c.Version = slices.MaxFunc(preferred, func(a, b string) int { return votes[a] - votes[b] }) // the first in a tie
@@ -54,7 +51,7 @@ func decideConstraints(workers []Worker, l *Layout) Constraints {
 	if stays {
 		c.Runner = laidOut
 	}
-	voters := slices.DeleteFunc(current, func(w Worker) bool { return w.Version != c.Version })
+	voters := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return w.Version != c.Version })
 	c.Partitions = voters[0].Partitions
 	c.Limit = min(workersValue(voters), c.Partitions)
 	c.Target = min(c.Limit, len(voters))
@@ -81,7 +78,7 @@ func (c Constraints) allows(w Worker, shard int) bool {
 	case shard < 0 || shard >= c.ShardCount():
 		return false
 	case c.AnyVersion:
-		return shard == 0 || !w.Released()
+		return true
 	case shard < c.Running:
 		return w.Version == c.Runner
 	}

@@ -24,7 +24,7 @@ type Layout struct {
 	// topic.
 	Version string `json:"version"`
 	Shape   string `json:"shape,omitempty"`
-	// Traffic is nil in the layouts of earlier releases.
+	// Traffic is nil if it is unknown what the shards send each other. Only a version with the same Shape can drain them then.
 	Traffic *Traffic `json:"traffic,omitempty"`
 
 	// State holds the shard of each state partition.

@@ -17,15 +17,13 @@ type Worker struct {
 
 // Setup is what a worker's process is started with.
 type Setup struct {
+	Format     int    `json:"format,omitempty"` // in which it stores the pipeline
 	Version    string `json:"version,omitempty"`
 	Console    string `json:"console,omitempty"`
 	Workers    int    `json:"workers,omitempty"`
 	Partitions int    `json:"partitions,omitempty"`
 	Stateless  bool   `json:"stateless,omitempty"`
 }
-
-// Released reports whether the worker is of a release that knows no shards. It can only hold shard 0.
-func (w Worker) Released() bool { return w.Setup == Setup{} }
 
 // Roster is the result of an assignment. Every worker gets all of it.
 type Roster struct {
@@ -60,7 +58,7 @@ func (r *Roster) IsCold(w Worker, warm Set) bool {
 // are the partitions that its shards gain in the next layout. A standby follows the partitions of its share of the
 // running shards.
 func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
-	if w.Stateless || w.Released() {
+	if w.Stateless {
 		return nil
 	}
 	rank, standbys := r.standbyRank(w)
@@ -101,10 +99,6 @@ func (r *Roster) Why(w Worker) string {
 		return fmt.Sprintf("it runs shard %d after the next rebalance", w.Assigned[0])
 	case len(w.Assigned) > 0:
 		return ""
-	case w.Released():
-		return "it is of an earlier release, which cannot share a pipeline; upgrade or stop it"
-	case r.AnyVersion && w.Workers > 1:
-		return "a worker of an earlier release keeps the pipeline on one worker; upgrade or stop that one"
 	case r.AnyVersion:
 		return "another worker runs the pipeline"
 	case w.Version != r.Version:

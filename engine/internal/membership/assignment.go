@@ -32,13 +32,13 @@ func (a *Assignment) Acquire(ctx context.Context, standBy func()) (*Lease, error
 	run := m.start()
 	for standingBy := false; ; {
 		m.mu.Lock()
-		gen := m.current
+		gen, outside := m.current, m.outside
 		t := m.leases[a.shard]
 		group := m.group
 		published := m.published
 		m.mu.Unlock()
 		switch {
-		case gen == nil:
+		case gen == nil && !outside:
 		case t != nil:
 			if err := group.Confirm(ctx, gen); err == nil {
 				return t, nil

@@ -2,8 +2,10 @@
 // shard. The group fences nobody: the shards' transactional IDs do that.
 //
 // Each worker joins with a claim (layout.Claim): its version, its shards and its warm state partitions. The group's
-// leader computes a roster (layout.Roster), which assigns all shards, and every worker receives the whole roster. A
-// legacy worker runs an early release that knows neither claims nor shards; see layout.Worker.Released.
+// leader computes a roster (layout.Roster), which assigns all shards, and every worker receives the whole roster.
+//
+// The name of the group's protocol has the format in which the workers store the pipeline. So the brokers never let
+// workers of two formats into one group, and no pipeline is migrated under a worker that could not read the result.
 package membership
 
 import (
@@ -42,6 +44,7 @@ type Options struct {
 	Session  time.Duration // doubled while the brokers refuse it
 	Logger   *slog.Logger
 
+	Format     int            // the format in which the worker stores the pipeline
 	Version    string         // the version of the pipeline
 	Workers    int            // options.workers, or 1 if the pipeline cannot be distributed; default 1
 	Partitions int            // options.state_partitions; default 1
@@ -65,6 +68,7 @@ type Member struct {
 	group     *client.Group
 	run       *run // the latest run of the goroutine
 	left      bool
+	outside   bool               // workers of another format have the group
 	current   *client.Generation // nil while joining
 	leases    map[int]*Lease     // by shard
 	published chan struct{}      // closed when current or leases change
@@ -89,7 +93,7 @@ type run struct {
 func New(o Options) *Member {
 	m := &Member{
 		o: o, name: nameOf(o.Name, o.Instance), layout: o.Layout.Summary(),
-		setup:         layout.Setup{Version: o.Version, Console: o.Console, Workers: max(o.Workers, 1), Partitions: max(o.Partitions, 1), Stateless: o.Stateless},
+		setup:         layout.Setup{Format: o.Format, Version: o.Version, Console: o.Console, Workers: max(o.Workers, 1), Partitions: max(o.Partitions, 1), Stateless: o.Stateless},
 		maybeOutdated: wait.NewSignal(), leases: map[int]*Lease{}, published: make(chan struct{}), viewChanged: make(chan struct{}),
 	}
 	m.group = m.newGroup()
@@ -190,7 +194,8 @@ func (m *Member) awaitEnd(ctx context.Context, gen *client.Generation) error {
 	}
 }
 
-// join joins the next generation. It doubles the session timeout while the brokers refuse it.
+// join joins the next generation. It doubles the session timeout while the brokers refuse it, and waits while workers of
+// another format have the group.
 func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 	// A worker sends no heartbeats while it joins. If that outlasts a rebalance, it has been cut off.
 	overdue := time.AfterFunc((rebalanceSessions+1)*m.o.Session, func() {
@@ -201,14 +206,18 @@ func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 		})
 	})
 	defer overdue.Stop()
-	for asked, withReleased := m.o.Session, false; ; {
-		m.group.Offer(m.assignors(withReleased)...)
+	for asked, unexplained := m.o.Session, 0; ; {
+		m.group.Offer(m.assignor())
 		gen, err := m.group.Join(ctx)
 		switch {
-		case errors.Is(err, kerr.InconsistentGroupProtocol) && !withReleased:
-			withReleased = true
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
-			return nil, fmt.Errorf("the pipeline needs the group %s, but a share group or other consumers have that name: rename the pipeline: %w", m.o.Name, err)
+			if waited, failure := m.awaitOtherFormat(ctx); failure != nil {
+				return nil, failure
+			} else if waited {
+				unexplained = 0
+			} else if unexplained++; unexplained > 1 { // the first time, the last of such workers may have just left
+				return nil, fmt.Errorf("the pipeline needs the group %s, but a share group or other consumers have that name: rename the pipeline: %w", m.o.Name, err)
+			}
 		case !errors.Is(err, kerr.InvalidSessionTimeout):
 			if err == nil && m.o.Session != asked {
 				m.o.Logger.Warn("the brokers refuse a shorter session, so a standby takes over later", "session", m.o.Session, "wanted", asked)
@@ -223,31 +232,42 @@ func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 	}
 }
 
-// assignors returns the group protocols to offer, each with the worker's claim. Once a layout exists, it omits
-// legacyProtocol. That keeps legacy workers out of the group, because as its leader a legacy worker would assign no
-// shards. withReleased adds the protocol anyway, for a group that already has such a worker.
-func (m *Member) assignors(withReleased bool) []client.Assignor {
+// awaitOtherFormat is called when the group has refused the worker's protocol. If the members are workers of the
+// pipeline, it waits for a moment and returns true.
+func (m *Member) awaitOtherFormat(ctx context.Context) (waited bool, err error) {
+	members, err := m.o.Client.DescribeGroup(ctx, m.o.Name)
+	isWorker := func(other client.DescribedMember) bool { return nameOf(m.o.Name, other.Instance) != other.Instance }
+	if err != nil || !slices.ContainsFunc(members, isWorker) {
+		return false, err
+	}
+	m.update(func() {
+		if !m.outside {
+			m.o.Logger.Warn("workers of another release of Millrace run the pipeline; this worker stands by until all of them have stopped")
+			m.outside = true
+			m.publish(nil, client.ErrRebalance)
+		}
+	})
+	return true, wait.For(ctx, heartbeatEvery)
+}
+
+// assignor returns the group protocol to offer, with the worker's claim.
+func (m *Member) assignor() client.Assignor {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.claim.Setup = m.setup
 	m.claim.Warm = m.warm
 	m.claim.Layout = m.layout
-	m.mu.Unlock()
-	own := assignor{protocol: protocol, group: m.o.Name, topic: m.o.Topic, claim: encode(m.claim)}
-	if m.claim.Layout != nil && !withReleased {
-		return []client.Assignor{own}
-	}
-	released := own
-	released.protocol = legacyProtocol
-	return []client.Assignor{own, released}
+	return assignor{format: m.o.Format, group: m.o.Name, topic: m.o.Topic, claim: encode(m.claim)}
 }
 
-// accept publishes a generation, and reports whether it has. It declines a roster that was computed for an earlier
-// process with the worker's name: a static member that restarts causes no rebalance, whatever it claims. The worker
-// then joins again, and the claim's new Generation makes the group coordinator see a change.
+// accept publishes a generation, and reports whether it has. It declines a roster that cannot be read, or was computed
+// for an earlier process with the worker's name: a static member that restarts causes no rebalance, whatever it claims.
+// The worker then joins again, and the claim's new Generation makes the group coordinator see a change.
 func (m *Member) accept(gen *client.Generation) bool {
 	roster := readRoster(gen.Assignment)
 	if roster == nil {
-		roster = m.impliedRoster(gen)
+		m.claim.Assigned, m.claim.Generation = nil, gen.Generation
+		return false
 	}
 	own, first := roster.Find(m.name), m.claim.Generation == 0
 	m.claim.Assigned, m.claim.Generation = own.Assigned, gen.Generation
@@ -255,25 +275,10 @@ func (m *Member) accept(gen *client.Generation) bool {
 		return false
 	}
 	m.update(func() {
-		m.roster = roster
+		m.roster, m.outside = roster, false
 		m.publish(gen, nil)
 	})
 	return true
-}
-
-// impliedRoster returns a roster for a generation whose leader is a legacy worker, which sends none. The worker that is
-// assigned the topic's partition runs all shards.
-func (m *Member) impliedRoster(gen *client.Generation) *layout.Roster {
-	self := layout.Claim{Worker: layout.Worker{Name: m.name, Setup: m.setup}, Layout: m.claim.Layout}
-	if len(gen.Partitions) > 0 {
-		self.Assigned = []int{0}
-	}
-	r := layout.Assign([]layout.Claim{self, {}})
-	r.Workers = slices.DeleteFunc(r.Workers, layout.Worker.Released)
-	if len(gen.Partitions) == 0 {
-		r.Workers[0].Assigned = nil
-	}
-	return r
 }
 
 // publish records the current generation, which is nil while the worker has none, and updates the leases. If lost is

@@ -83,17 +83,23 @@ type worker struct {
 
 // start starts a worker with 6 state partitions, and lets the group settle.
 func (s *site) start(name, version string, workers int, l *layout.Layout) *worker {
-	w := &worker{link: &link{Cluster: s.node.Session(log.SessionOptions{})}, s: s}
-	w.Member = New(Options{
-		Client: client.New(w.link, client.Options{Logger: quiet}), Name: "p", Instance: "p/" + name, Topic: "p.splits", Session: session, Logger: quiet,
-		Version: version, Workers: workers, Partitions: 6, Console: "http://" + name, Layout: l,
-	})
-	s.Cleanup(w.leave)
-	w.Start()
+	w := s.launch(name, 1, version, workers, l)
 	for view, changed := w.View(); view.Shards == 0; view, changed = w.View() {
 		<-changed
 	}
 	awaitRebalance()
+	return w
+}
+
+// launch starts a worker, and does not wait for it to join.
+func (s *site) launch(name string, format int, version string, workers int, l *layout.Layout) *worker {
+	w := &worker{link: &link{Cluster: s.node.Session(log.SessionOptions{})}, s: s}
+	w.Member = New(Options{
+		Client: client.New(w.link, client.Options{Logger: quiet}), Name: "p", Instance: "p/" + name, Topic: "p.splits", Session: session, Logger: quiet,
+		Format: format, Version: version, Workers: workers, Partitions: 6, Console: "http://" + name, Layout: l,
+	})
+	s.Cleanup(w.leave)
+	w.Start()
 	return w
 }
 
@@ -254,58 +260,45 @@ func TestARestartRebalancesOnlyIfTheWorkerHasChanged(t *testing.T) {
 	})
 }
 
-// startReleased starts a worker as the first releases had it, and returns its latest generation.
-func (s *site) startReleased(name string) (latest *atomic.Pointer[client.Generation], leave func() error) {
-	latest = new(atomic.Pointer[client.Generation])
-	group := s.client.NewGroup(client.GroupOptions{Group: "p", Instance: "p/" + name, Topics: []string{"p.splits"}, Heartbeat: heartbeatEvery})
-	ctx, cancel := context.WithCancel(s.Context())
-	ended := make(chan error)
-	go func() {
-		gen, err := group.Join(ctx)
-		for ; err == nil; gen, err = group.Join(ctx) {
-			latest.Store(gen)
-			select {
-			case <-gen.Lost():
-			case <-ctx.Done():
-			}
+func TestWorkersOfTwoFormatsNeverShareTheGroup(t *testing.T) {
+	onSite(t, func(s *site) {
+		a, b := s.start("a", "A", 1, nil), s.start("b", "A", 1, nil)
+		lease, joins := a.lease(0), a.joins.Load()
+		upgraded, stoodBy, acquired := s.launch("c", 2, "A", 1, nil), atomic.Bool{}, make(chan error, 1)
+		go func() {
+			_, err := upgraded.Assignment(0).Acquire(s.Context(), func() { stoodBy.Store(true) })
+			acquired <- err
+		}()
+		time.Sleep(time.Minute)
+		if !stoodBy.Load() || lease.Ended() || a.joins.Load() != joins {
+			s.Fatalf("the new worker stands by: %t; the old one's lease has ended: %t", stoodBy.Load(), lease.Ended())
 		}
-		ended <- errors.Join(err, group.Leave(context.Background()))
-	}()
-	time.Sleep(session)
-	return latest, func() error { cancel(); return <-ended }
+		a.leave()
+		awaitRebalance()
+		b.holds(0)
+		upgraded.holds()
+
+		b.cut.Store(true) // as if it were killed
+		s.must(<-acquired)
+		late := s.launch("d", 1, "A", 1, nil)
+		time.Sleep(time.Minute)
+		late.holds()
+		described, err := Describe(s.Context(), s.client, "p")
+		if s.must(err); len(described) != 1 || described[0].Format != 2 {
+			s.Errorf("the group is %+v", described)
+		}
+	})
 }
 
-func TestTakesTurnsWithReleasedWorkers(t *testing.T) {
+func TestOtherConsumersInTheGroupAreAnError(t *testing.T) {
 	onSite(t, func(s *site) {
-		leader, leave := s.startReleased("m")
-		z := s.start("z", "A", 2, nil)
-		z.holds()
-		a := s.start("a", "A", 2, nil) // a released leader gives the pipeline to the first by name
-		a.holds(0)
-		described, err := Describe(s.Context(), s.client, "p")
-		if s.must(err); len(leader.Load().Partitions) > 0 || len(described) != 3 || len(described[0].Assigned) != 1 {
-			s.Fatalf("the group is %+v", described)
+		consumer := s.client.NewGroup(client.GroupOptions{Group: "p", Topics: []string{"p.splits"}, Heartbeat: heartbeatEvery})
+		_, err := consumer.Join(s.Context())
+		s.must(err)
+		if _, err := s.launch("a", 1, "A", 1, nil).Assignment(0).Acquire(s.Context(), func() {}); !errors.Is(err, kerr.InconsistentGroupProtocol) {
+			s.Errorf("the worker gets %v", err)
 		}
-		_ = leave()
-		awaitRebalance()
-		z.holds(1)
-
-		standby, leave := s.startReleased("b")
-		z.holds()
-		a.leave()
-		if awaitRebalance(); len(standby.Load().Partitions) != 1 {
-			s.Error("the released worker does not take over")
-		}
-		z.holds()
-		z.Announce(distributed(1, 2, "A"))
-		awaitRebalance()
-		z.holds(0, 1)
-		_ = leave()
-		awaitRebalance()
-
-		if _, leave = s.startReleased("b"); !errors.Is(leave(), kerr.InconsistentGroupProtocol) {
-			s.Error("a released worker can join a pipeline that is distributed")
-		}
+		s.must(consumer.Leave(s.Context()))
 	})
 }
 
@@ -325,7 +318,7 @@ func TestUserDataIsSmall(t *testing.T) {
 	for _, m := range members {
 		size += len(m.UserData) + len(plan[m.ID].UserData)
 	}
-	if r := readRoster(plan["huge"]); err != nil || size > 64<<10 || r.Running != 32 {
+	if r := readRoster(plan[members[0].ID]); err != nil || len(r.Workers) != 32 || size > 64<<10 || r.Running != 32 {
 		t.Errorf("the coordinator stores %d bytes for %+v: %v", size, r, err)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"compress/flate"
 	"encoding/json"
+	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
 
@@ -16,13 +16,9 @@ import (
 
 // A subscription's user data is a layout.Claim, and an assignment's user data is the layout.Roster. Both are JSON,
 // compressed with DEFLATE, because the group coordinator stores a roster for every member, all in one record. The
-// worker of shard 0 is also assigned the splits topic's partition, which is all that a legacy worker understands.
+// worker of shard 0 is also assigned the splits topic's partition, so that Kafka's tools show who runs the pipeline.
 
 const (
-	protocol = "millrace"
-	// legacyProtocol is the only protocol that legacy workers offer. They follow whatever the leader assigns.
-	legacyProtocol = "roundrobin"
-
 	// maxUserData bounds decompressed user data. A worker takes about 150 bytes of a roster.
 	maxUserData = 1 << 20
 	// maxPartitions is the largest options.state_partitions.
@@ -31,28 +27,33 @@ const (
 
 // assignor runs layout.Assign for the group's leader.
 type assignor struct {
-	protocol     string
+	format       int
 	group, topic string
 	claim        []byte
 }
 
-func (a assignor) Name() string     { return a.protocol }
+func (a assignor) Name() string     { return fmt.Sprint("millrace-format-", a.format) }
 func (a assignor) UserData() []byte { return a.claim }
 
 func (a assignor) Assign(members []client.GroupMember, _ map[string]int32) (map[string]client.Assignment, error) {
-	members = slices.DeleteFunc(slices.Clone(members), func(m client.GroupMember) bool { return !slices.Contains(m.Topics, a.topic) })
+	var ids []string
 	var claims []layout.Claim
 	for _, m := range members {
-		claims = append(claims, readClaim(a.group, m))
+		if claim, ok := readClaim(a.group, m); ok && slices.Contains(m.Topics, a.topic) {
+			ids, claims = append(ids, m.ID), append(claims, claim)
+		}
+	}
+	if claims == nil {
+		return nil, fmt.Errorf("no member of group %s has a valid claim", a.group)
 	}
 	roster := layout.Assign(claims)
 	data, plan := encode(roster), map[string]client.Assignment{}
-	for i, m := range members {
+	for i, id := range ids {
 		assignment := client.Assignment{UserData: data}
 		if slices.Contains(roster.Find(claims[i].Name).Assigned, 0) {
 			assignment.Partitions = []client.TopicPartition{{Topic: a.topic}}
 		}
-		plan[m.ID] = assignment
+		plan[id] = assignment
 	}
 	return plan, nil
 }
@@ -60,20 +61,20 @@ func (a assignor) Assign(members []client.GroupMember, _ map[string]int32) (map[
 // nameOf returns the name of the worker with a group instance ID.
 func nameOf(group, instance string) string { return strings.TrimPrefix(instance, group+"/") }
 
-// readClaim returns a member's claim. A member without a valid claim counts as a legacy worker.
-func readClaim(group string, m client.GroupMember) (c layout.Claim) {
-	if !decode(m.UserData, &c) || c.Released() || !valid(c.Worker) || !inRange(c.Layout.Count()) {
-		c = layout.Claim{Generation: math.MaxInt32}
+// readClaim returns a member's claim, and whether it is valid. An invalid claim has only the name and shard 0.
+func readClaim(group string, m client.GroupMember) (c layout.Claim, ok bool) {
+	if ok = decode(m.UserData, &c) && valid(c.Worker) && inRange(c.Layout.Count()); !ok {
+		c = layout.Claim{}
 	}
 	c.Name = nameOf(group, cmp.Or(m.Instance, m.ID))
 	c.Assigned = slices.DeleteFunc(c.Assigned, func(shard int) bool { return shard == 0 })
 	if len(m.Owned) > 0 {
 		c.Assigned = append(c.Assigned, 0)
 	}
-	return c
+	return c, ok
 }
 
-// readRoster returns an assignment's roster, or nil if the leader is a legacy worker.
+// readRoster returns an assignment's roster, or nil if it has no valid one.
 func readRoster(a client.Assignment) *layout.Roster {
 	var r layout.Roster
 	if !decode(a.UserData, &r) || !inRange(r.Partitions) || !inRange(r.Running) || !inRange(r.Target) ||
@@ -84,7 +85,7 @@ func readRoster(a client.Assignment) *layout.Roster {
 }
 
 func valid(w layout.Worker) bool {
-	return (w.Released() || w.Workers > 0 && inRange(w.Partitions)) && (!w.Cold || len(w.Assigned) > 0)
+	return w.Workers > 0 && inRange(w.Partitions) && (!w.Cold || len(w.Assigned) > 0)
 }
 
 func inRange(count int) bool { return count > 0 && count <= maxPartitions }

@@ -23,10 +23,10 @@ type View struct {
 	Workers []Worker
 }
 
-// Worker is a member of the group. A legacy worker has no Version.
+// Worker is a member of the group. While the group rebalances, Describe may know only its Name.
 type Worker struct {
 	Name, Version, Console string
-	Workers                int
+	Format, Workers        int
 	Assigned               []int
 	Follow                 []int32
 	Why                    string // why it stands by, or ""
@@ -97,7 +97,7 @@ func broadcast(c *chan struct{}) {
 func workersOf(r *layout.Roster, running int) (workers []Worker) {
 	for _, w := range r.Workers {
 		workers = append(workers, Worker{
-			Name: w.Name, Version: w.Version, Console: w.Console, Workers: max(w.Workers, 1),
+			Name: w.Name, Format: w.Format, Version: w.Version, Console: w.Console, Workers: max(w.Workers, 1),
 			Assigned: w.Assigned, Follow: r.Follow(w, running), Why: r.Why(w),
 		})
 	}
@@ -116,8 +116,8 @@ func Describe(ctx context.Context, c *client.Client, group string) ([]Worker, er
 		if r := readRoster(m.Assignment); r != nil {
 			return workersOf(r, r.Running), nil
 		}
-		claim := readClaim(group, m.GroupMember)
-		w := Worker{Name: claim.Name, Version: claim.Version, Console: claim.Console, Workers: max(claim.Workers, 1)}
+		claim, _ := readClaim(group, m.GroupMember)
+		w := Worker{Name: claim.Name, Format: claim.Format, Version: claim.Version, Console: claim.Console, Workers: max(claim.Workers, 1)}
 		switch {
 		case len(m.Assignment.Partitions) > 0:
 			w.Assigned = []int{0}

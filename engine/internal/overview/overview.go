@@ -87,7 +87,7 @@ type Shard struct {
 // Worker is a member of a pipeline's group.
 type Worker struct {
 	Name    string
-	Version string // identifies the pipeline that the worker was started with; "" for a release that has no shards
+	Version string // identifies the pipeline that the worker was started with
 	Console string // see engine.Options.Console
 	Shards  []int  // the shards that the worker runs
 	Why     string // why the worker stands by, if it runs no shard

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/commit"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
@@ -33,20 +32,6 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	s.slowBudget.Spend(s.lastCommit.at)
 	s.endIsolation()
 	return nil
-}
-
-// leaveFullRecord replaces the last epoch record, if it is a delta, by a full record that earlier releases can read. A
-// failure is only logged: all results are committed, so a worker that is fenced or cut off has still stopped cleanly.
-// Tasks must be paused.
-func (s *Shard) leaveFullRecord(ctx context.Context, ex *dataflow.Execution) {
-	if !s.Last.IsDelta() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
-	defer cancel()
-	if err := s.Deliveries.commit(ctx, ex); err != nil {
-		s.Logger.Debug("could not replace the last delta by a full record", "error", err)
-	}
 }
 
 // endIsolation ends the search for failing rows, once they are committed. Tasks must be paused.

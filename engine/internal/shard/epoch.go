@@ -184,7 +184,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	alone := !s.peers.Active() // a shard with peers ends only at a cut
 	stopping := alone && s.stopped(ctx)
 	ended := alone && ex.Ended()
-	s.Last.AllowDeltas(alone && !stopping && !s.Plan.Graph.Bounded() && !s.AtLeastOnce)
+	s.Last.AllowDeltas(alone && !s.Plan.Graph.Bounded() && !s.AtLeastOnce)
 	e := s.NextEpoch()
 	if stopping {
 		ex.StopReading()
@@ -234,7 +234,6 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 		if err := s.Deliveries.deliverAll(ctx, ex); err != nil {
 			return false, err
 		}
-		s.leaveFullRecord(ctx, ex)
 	}
 	throttled := s.peers.EndEpoch(ctx) || s.Outboxes.Full()
 	ex.Throttle(throttled && !stopping && !s.peers.Draining())

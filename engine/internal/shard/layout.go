@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/access"
@@ -64,9 +62,6 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 // prepareDistributed makes sure that the shards of a layout can use their topics and transactional IDs.
 func (s *Shard) prepareDistributed(ctx context.Context, next *layout.Layout) error {
 	needs := s.Rights.distributedNeeds(next.Shards)
-	if s.ownID != s.transactionalID() {
-		return needs.Explain(kerr.TransactionalIDAuthorizationFailed, nil, true)
-	}
 	err := s.Rights.check(ctx, needs)
 	if err == nil {
 		err = s.Log.PrepareDistributed(ctx, next)
@@ -172,10 +167,10 @@ func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
 }
 
 func (s *Shard) checkTransactional() error {
-	if !s.AtLeastOnce && s.ownID == s.transactionalID() {
+	if !s.AtLeastOnce {
 		return nil
 	}
-	return fmt.Errorf("pipeline %s is distributed, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", s.Plan.Graph.Name, s.transactionalID())
+	return fmt.Errorf("pipeline %s is distributed, and its shards need their transactions: run it without --at-least-once until it stops cleanly", s.Plan.Graph.Name)
 }
 
 // RewoundError returns the error of a pipeline whose offsets were moved back while it was distributed.

@@ -17,7 +17,6 @@ type role struct {
 	group      Group                  // nil outside a worker
 	assignment *membership.Assignment // nil outside a worker, and before the first take-over
 	lease      *membership.Lease
-	ownID      string // the transactional ID that was initialized last
 	owned      bool
 	failures   int // failures since the last commit, for the backoff
 }

@@ -119,7 +119,7 @@ func (r Rights) checkMembership(ctx context.Context) error {
 	if r.deniesGroup(ctx) {
 		denied = append(denied, kerr.GroupAuthorizationFailed)
 	}
-	if !r.AtLeastOnce && r.deniesID(ctx, r.transactionalID()) && r.deniesID(ctx, r.WorkerID()) { // see fallBackToWorkerID
+	if !r.AtLeastOnce && r.deniesID(ctx, r.transactionalID()) {
 		denied = append(denied, kerr.TransactionalIDAuthorizationFailed)
 	}
 	if denied == nil {

@@ -2,12 +2,8 @@ package shard
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
@@ -26,25 +22,21 @@ func (o *Options) transactionalID() string { return o.shardID(o.Index) }
 
 func (o *Options) shardID(shard int) string { return o.Plan.Graph.Name + "/" + strconv.Itoa(shard) }
 
-// groupMeta returns what identifies the worker in an offset commit. Once there is a layout, no worker of an
-// earlier release can run, so the transactional ID fences all others, and a rebalance need not abort an epoch.
+// groupMeta returns what identifies the worker in an offset commit. Once there is a layout, the transactional ID alone
+// fences other workers: shards come and go with rebalances, which must not abort the epochs of the shards that stay.
 func (s *Shard) groupMeta() client.GroupMeta {
-	if s.Last.Layout == nil || s.AtLeastOnce || s.ownID != s.transactionalID() {
+	if s.Last.Layout == nil || s.AtLeastOnce {
 		return s.lease.Meta()
 	}
 	return client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}
 }
 
-// WorkerID returns the worker's group instance ID, which was its transactional ID in earlier releases.
+// WorkerID returns the worker's group instance ID.
 func (o *Options) WorkerID() string { return o.Plan.Graph.Name + "/" + o.Worker }
 
 // openWriter fences all other workers and completes any transaction left open.
 func (s *Shard) openWriter(ctx context.Context) error {
-	err := s.initWriter(ctx, s.transactionalID())
-	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) && s.WorkerID() != s.transactionalID() && !s.othersRun() {
-		err = s.fallBackToWorkerID(ctx, err)
-	}
-	if err != nil {
+	if err := s.initWriter(ctx, s.transactionalID()); err != nil {
 		return fmt.Errorf("take over the transactional id: %w", err)
 	}
 	return nil
@@ -64,48 +56,8 @@ func (s *Shard) newProducer(id string) commit.Writer {
 // initWriter replaces the shard's producer by a new producer, and initializes the given transactional ID.
 func (s *Shard) initWriter(ctx context.Context, id string) error {
 	_ = s.txn.Close() // only discards records
-	s.txn.Log, s.ownID = s.newProducer(id), id
-	if err := s.txn.Log.Init(ctx); err != nil || s.AtLeastOnce || s.othersRun() {
-		return err
-	}
-	s.abortWorkerTransactions(ctx, id)
-	return nil
-}
-
-// othersRun reports whether other shards may be running. The transactional ID of a shard, NAME/1, can look like the ID
-// of a worker, so no worker's ID may be initialized then.
-func (s *Shard) othersRun() bool {
-	return s.Index != 0 || s.group != nil && s.group.Layout().Distributed()
-}
-
-// fallBackToWorkerID uses the worker's own ID as the transactional ID, since ACLs that were written for an earlier
-// release allow only that ID. The group's generation still fences the other workers.
-func (s *Shard) fallBackToWorkerID(ctx context.Context, denied error) error {
-	if err := s.initWriter(ctx, s.WorkerID()); errors.Is(err, client.ErrNotAuthorized) {
-		return denied
-	} else if err != nil {
-		return err
-	}
-	s.Logger.Warn(fmt.Sprintf("transactional id %s is denied, so this worker uses %s, and a take-over can take a minute; an administrator can allow it with: %s",
-		s.transactionalID(), s.WorkerID(), s.Rights.needs().Explain(denied, nil, true).Commands()[0]))
-	return nil
-}
-
-// abortWorkerTransactions aborts the transactions that other workers have left open under their worker IDs. That only
-// saves time: otherwise consumers and this worker's restore wait until the transactions time out.
-func (s *Shard) abortWorkerTransactions(ctx context.Context, own string) {
-	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
-	defer cancel()
-	open, err := s.Client.OpenTransactions(ctx)
-	for _, id := range open {
-		if id != own && strings.HasPrefix(id, s.Plan.Graph.Name+"/") {
-			w := s.newProducer(id)
-			err = errors.Join(err, w.Init(ctx), w.Close())
-		}
-	}
-	if err != nil {
-		s.Logger.Debug("could not abort the transactions of other workers", "error", err)
-	}
+	s.txn.Log = s.newProducer(id)
+	return s.txn.Log.Init(ctx)
 }
 
 // endTransaction ends the transaction of a failed epoch, and returns the ID of the last commit.

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,22 +19,6 @@ var errMustAbort = fmt.Errorf("the coordinator refuses to commit: %w", ErrAborta
 func (c *Client) CheckTransactions(ctx context.Context) error {
 	_, err := c.transactionVersion(ctx)
 	return err
-}
-
-// OpenTransactions returns the ids of the ongoing transactions that the client may describe. It
-// makes one attempt, and can return some ids with an error.
-func (c *Client) OpenTransactions(ctx context.Context) ([]string, error) {
-	req := kmsg.NewPtrListTransactionsRequest()
-	req.StateFilters = []string{"Ongoing"}
-	resp, err := req.RequestWith(ctx, c.cluster)
-	if resp == nil {
-		return nil, err
-	}
-	var ids []string
-	for _, t := range resp.TransactionStates {
-		ids = append(ids, t.TransactionalID)
-	}
-	return ids, cmp.Or(err, brokerError(resp.ErrorCode, nil, "list transactions"))
 }
 
 // transactionVersion asks which transaction protocol is in effect.
