@@ -74,14 +74,11 @@ func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 		err = o.rewind(ctx, s, upgrade.RewindRequest{To: to, AcceptGap: o.State.AcceptGap})
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
-		if superseded(err) {
+		if errors.Is(err, client.ErrFenced) {
 			if stands, unknown := h.inForce(ctx); !stands && unknown == nil {
 				return fmt.Errorf("another rewind or a resume has taken pipeline %s over, so this rewind has ended unfinished; "+
 					"see `millrace pipeline status %[1]s`, and repeat it if you still need it", o.Graph.Name)
 			}
-		}
-		if errors.Is(err, upgrade.ErrUnfinishedRewind) {
-			return fmt.Errorf("%w; pipeline %s stays paused until you repeat the rewind", err, o.Graph.Name)
 		}
 		return errors.Join(err, h.release(ctx))
 	})
@@ -101,11 +98,6 @@ func (o *Options) rewind(ctx context.Context, s *shard.Shard, q upgrade.RewindRe
 		o.reportLosses(ctx, s, recount)
 	}
 	return err
-}
-
-// superseded reports whether a rewind may have failed only because something else has changed the pipeline meanwhile.
-func superseded(err error) bool {
-	return errors.Is(err, client.ErrFenced) || errors.Is(err, upgrade.ErrUnfinishedRewind)
 }
 
 // reportLosses adds the rows that a command has lost to the pipeline's status, and removes the losses that it has ended.

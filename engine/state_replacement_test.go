@@ -2,7 +2,6 @@ package engine
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -120,20 +119,6 @@ func TestDroppedStateIsDeleted(t *testing.T) {
 		}
 		s.start(totalsFile, Options{State: &StatePolicy{Drop: []string{"o", "t"}}})
 		s.addAndExpect(5, 5)
-	})
-}
-
-// Earlier releases replaced state in place, and may have left a part of it.
-func TestStateThatAReleaseHasHalfReplaced(t *testing.T) {
-	inSite(t, func(t *testing.T, s *site) {
-		s.stopAt11(Options{})
-		r := s.lastRecord()
-		r.Layouts["t"], r.Rewinding = "replacing", new(int64(0))
-		text, err := json.Marshal(r)
-		p := s.client.NewProducer(client.ProducerOptions{})
-		s.must(errors.Join(err, p.Append("p.splits", 0, 1, []byte(committed.EpochKey), text), p.Flush(t.Context()), p.Close()))
-		s.refused(totalsFile, Options{}, "--rebuild-state all")
-		s.resumes(Options{State: &StatePolicy{Rebuild: []string{AllOperators}}}, 11)
 	})
 }
 

@@ -1,8 +1,8 @@
 // Package committed defines what an epoch records in the log, and reads it back. An epoch is one transaction of a
 // pipeline, like a checkpoint in Flink.
 //
-// A worker must be able to continue a pipeline from the log alone. Meanwhile the pipeline file may have been edited, an
-// earlier release may have run, and topics may have lost records or been recreated. So each epoch records more than
+// A worker must be able to continue a pipeline from the log alone. Meanwhile the pipeline file may have been edited, and
+// topics may have lost records or been recreated. So each epoch records more than
 // positions and watermarks: stable names, topic IDs, and fingerprints of the pipeline that built the state. This
 // package finds what differs. Package upgrade decides what to do about an edit, and package commit ends the transaction.
 //
@@ -10,8 +10,8 @@
 // [Outcome], which writes the records. [Epoch.Advance] applies the Outcome once the log has committed it. A method that
 // "makes the next epoch record" something changes only the Epoch in memory.
 //
-// The records are a stored format, which earlier releases read too; see docs/internals/state.md. So JSON names and the
-// text that goes into a hash must not change.
+// The records are a stored format; see docs/internals/state.md. So JSON names and the text that goes into a hash change
+// only with [Format], and with a step in package migrate. This package knows no other format.
 //
 // # Goroutines
 //

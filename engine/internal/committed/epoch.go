@@ -99,7 +99,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 		return false, err
 	}
 	c.loaded, c.switchRecord = *last, nil
-	c.history = last.History()
+	c.history = last.Terms
 	c.Layout, c.Lockstep, c.nextLayout = log.Layout, last.Lockstep, nil
 	c.Totals = monitor.TotalsFor(c.plan.Graph, last.Totals)
 	c.deltas.load(log)

@@ -16,7 +16,7 @@ const keptTerms = 16
 //
 // A log that was restored from a backup uses epoch numbers and offsets a second time. But it does so in a new term, since
 // every take-over begins a term, and terms have random names. So a log has had a Commit if its history has that term with
-// at least that epoch. Releases that recorded no history share the term "". A History is replaced, never changed.
+// at least that epoch. A History is replaced, never changed.
 type History map[string]uint64
 
 // Commit names a committed epoch, and with it all that precedes it.
@@ -92,20 +92,8 @@ func (h History) after(epoch uint64) History {
 	return since
 }
 
-// orUnnamed returns h. If h is empty because an earlier release has written the epoch, it returns a history in which the
-// term "" ends at that epoch.
-func (h History) orUnnamed(epoch uint64) History {
-	if len(h) == 0 && epoch > 0 {
-		return History{"": epoch}
-	}
-	return h
-}
-
-// History returns the commits up to the record's own.
-func (r *Record) History() History { return r.Terms.orUnnamed(r.Epoch) }
-
 // History returns the commits up to this epoch. Of the commits since the layout began, a shard knows only its own.
-func (c *Epoch) History() History { return c.history.orUnnamed(c.Number.Load()) }
+func (c *Epoch) History() History { return c.history }
 
 // LastCommit returns the last commit that can have changed a state partition.
 func (c *Epoch) LastCommit(partition int32) Commit {

@@ -3,7 +3,7 @@ package committed
 import "testing"
 
 func TestHistoryOfARestoredLog(t *testing.T) {
-	backup := (&Record{Epoch: 7}).History().with(commitOf(1, 8), 0)
+	backup := History{"": 7}.with(commitOf(1, 8), 0)
 	lost := backup.with(commitOf(1, 9), 0).with(commitOf(2, 10), 0)
 	restored := backup.with(commitOf(3, 50), 0)
 	for c, want := range map[Commit]bool{{"", 7}: true, {"", 8}: false, backup.last(): true, commitOf(1, 9): false, lost.last(): false, restored.last(): true} {
@@ -26,8 +26,8 @@ func TestHistoryForgetsItsOldestTerms(t *testing.T) {
 func TestShardsJoinTheirHistories(t *testing.T) {
 	layout := Record{Epoch: 5, Terms: History{"a": 5}}
 	layout.overlay(&Record{Epoch: 9, Terms: History{"a": 7, "b": 9}}, true)
-	layout.overlay(&Record{Epoch: 8}, false) // of an earlier release
-	if h := layout.History(); len(h) != 3 || h["a"] != 7 || h["b"] != 9 || h[""] != 8 {
+	layout.overlay(&Record{Epoch: 8, Terms: History{"c": 8}}, false)
+	if h := layout.Terms; len(h) != 3 || h["a"] != 7 || h["b"] != 9 || h["c"] != 8 {
 		t.Error(h)
 	}
 }

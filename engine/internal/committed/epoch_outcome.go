@@ -107,7 +107,7 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error
 		return err
 	}
 	r := splitRecord{Epoch: o.Epoch, Position: position, Superseded: now.Superseded, Finished: now.Finished}
-	if watermark != columnar.MinTime {
+	if watermark != columnar.MinTime && watermark != columnar.MaxTime { // a split that has ended can grow again
 		r.Watermark = &watermark
 	}
 	return o.last.write(o.w, splitRecordKey(SplitKey{o.last.Names.Of(source), split}), r)
@@ -129,7 +129,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	}
 	o.operators.emitted, o.operators.ended = c.Operators.emittedAfter(watermarks), c.Operators.endedAfter(watermarks)
 	r := &Record{
-		Format: Format, Epoch: o.Epoch, AtMs: o.began.UnixMilli(), Terms: o.history, Temporary: c.plan.Temporary, DeltasFromMs: c.deltas.fromMs,
+		Format: Format, Epoch: o.Epoch, AtMs: o.began.UnixMilli(), Terms: o.history, Temporary: c.plan.Temporary,
 		Changelog: c.Changelog, Totals: o.Totals, Records: len(o.Sinks.Handles) + o.markCount() + o.splitCount(),
 		Names: c.Names.StableNames, Dropped: c.Names.Dropped, Intakes: c.Names.intakeNames(), Stale: c.Verdicts.stale,
 		Fingerprints: c.Fingerprints.Next, UpstreamHashes: c.Fingerprints.upstreamHashes, Layouts: c.Fingerprints.LayoutHashes(),

@@ -30,7 +30,6 @@ import (
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
 //	mark///<key>            a side record; see epoch_side_records.go
 //	sink/<name>             handle of a staged sink's last Prepare
-//	provisional/<name>/<n>  see sink_provisional_rows.go
 //	missed/<operator>       the redrive.Misses of its last rebuild
 //	stale/<kind>/<name>     the Verdict on a source or sink, or on an operator that has stopped a run
 //
@@ -49,14 +48,14 @@ type Record struct {
 	Format  int              `json:"format,omitempty"`
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
-	// AtMs is the Unix time of the commit. Earlier releases record neither AtMs nor Reads.
+	// AtMs is the Unix time of the commit. It is 0 if it is unknown, and then Reads is unknown too.
 	AtMs int64 `json:"at_ms,omitempty"`
 	// Reads holds the Reading of each source's topic.
 	Reads map[string]Reading `json:"reads,omitempty"`
 	// Outdates lists the topics of the RewoundOutputs. So a new reader finds the rewinds of its topics without reading
 	// every pipeline's splits topic in full.
 	Outdates []string `json:"outdates,omitempty"`
-	// Terms is empty in the records of earlier releases; see Record.History.
+	// Terms holds the commits up to this one.
 	Terms History `json:"terms,omitempty"`
 	// Watermarks holds the watermark of each partition in Offsets that has a watermark, in microseconds.
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
@@ -78,10 +77,8 @@ type Record struct {
 	FormerGrids map[string]int64 `json:"former_grids,omitempty"`
 	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
-	// Fingerprints describes what the readers of tables hold. Older records have Views instead: each
-	// operator's TableView, by stable name.
-	Fingerprints *Fingerprints     `json:"fingerprints,omitempty"`
-	Views        map[string]string `json:"views,omitempty"`
+	// Fingerprints describes what the readers of tables hold.
+	Fingerprints *Fingerprints `json:"fingerprints,omitempty"`
 	// Stale holds the verdicts on the nodes that are not what a fresh start would have made them.
 	Stale Verdicts `json:"stale,omitempty"`
 	// Lacking lists the stable names of the operators that must be rebuilt after a cut; see Abandoned.
@@ -112,9 +109,6 @@ type Record struct {
 	// Dropped lists the stable names of unused state that the changelog may still have. No operator gets one of these
 	// names.
 	Dropped []string `json:"dropped,omitempty"`
-	// Rewinding is set if an earlier release began a rewind and has replaced only a part of the state. It is the time to
-	// rewind to, in microseconds.
-	Rewinding *int64 `json:"rewinding,omitempty"`
 	// Rewinds marks the records of the sinks' topics that rewinds have outdated.
 	Rewinds outputs.Rewinds `json:"rewinds,omitempty"`
 	// Refreshes marks, in the topic of each table, where the sink last began to write all of the table's rows.
@@ -122,10 +116,8 @@ type Record struct {
 	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind or an edit of the
 	// table's columns. A target that is not a topic is listed by its TargetID.
 	Reopened []string `json:"reopened,omitempty"`
-	// DeltasFromMs is the Unix time from which epochs may write deltas. Earlier releases record none.
-	DeltasFromMs int64 `json:"deltas_from_ms,omitempty"`
 	// Totals counts the rows of all epochs up to this one. In a shard's record it counts only that shard's rows since the
-	// layout began. Earlier releases record none, so counting then begins again.
+	// layout began.
 	Totals monitor.Totals `json:"totals,omitempty"`
 
 	Rereads  redrive.Rereads `json:"rereads,omitzero"`
@@ -203,8 +195,6 @@ type Recorded struct {
 	misses   map[string]redrive.Misses
 	verdicts map[string]Verdict // by key
 	setBack  []*dsl.Node        // the sources whose watermarks SetTimeBack has lowered
-	// provisional holds the rows of the last end-of-input flush, by sink.
-	provisional map[string]provisionalRows
 
 	// Migration is what a preview has raised in memory, without its Records. It is zero for the present format.
 	Migration Migration
@@ -231,7 +221,7 @@ type Recorded struct {
 func NewRecorded() *Recorded {
 	return &Recorded{
 		Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, misses: map[string]redrive.Misses{},
-		provisional: map[string]provisionalRows{}, verdicts: map[string]Verdict{}, side: sideRecords{},
+		verdicts: map[string]Verdict{}, side: sideRecords{},
 	}
 }
 
@@ -271,14 +261,6 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 		var m redrive.Misses
 		err = json.Unmarshal(value, &m)
 		l.misses[rest] = m
-	case provisionalKind:
-		var r provisionalRecord
-		if err = json.Unmarshal(value, &r); err == nil {
-			sink, _, _ := strings.Cut(rest, "/")
-			rows := l.provisional[sink]
-			rows.add(r)
-			l.provisional[sink] = rows
-		}
 	default:
 		err = fmt.Errorf("unknown kind")
 	}
@@ -299,7 +281,7 @@ func (l *Recorded) applySplit(rest string, value []byte) error {
 		return err
 	}
 	s := SplitState{Known: true, Position: r.Position, Watermark: columnar.MinTime, Superseded: r.Superseded, Finished: r.Finished, epoch: r.Epoch}
-	if r.Watermark != nil && *r.Watermark != columnar.MaxTime { // the first release committed MaxTime
+	if r.Watermark != nil {
 		s.Watermark = *r.Watermark
 	}
 	l.Splits[SplitKey{source, split}] = s

@@ -15,20 +15,13 @@ import (
 //
 //  1. A delta is written only if applying it gives exactly the epoch's record.
 //  2. A full record deletes the delta, in the same transaction.
-//  3. Earlier releases cannot read a delta. A pipeline that one of them has run therefore writes none for
-//     upgradeGrace, and a run that stops cleanly leaves none.
 
-// DeltaKey is the key of a delta. An earlier release parses it as a mark of an invalid split. So while there is a delta,
-// that release stops with this text, and does not mistake the full record for the last epoch.
-const DeltaKey = markKind + "//delta, needs a newer release"
+// DeltaKey is the key of a delta. Its spelling is part of the format: programs of other releases read it too, when they
+// show a pipeline or follow its rewinds.
+const DeltaKey = "mark//delta, needs a newer release"
 
-const (
-	// upgradeGrace is how long workers of an earlier release can still take a pipeline over.
-	upgradeGrace = 7 * 24 * time.Hour
-	// MaxDeltas is the most deltas that follow one full record, so that a reader finds the full record near the topic's
-	// end.
-	MaxDeltas = 256
-)
+// MaxDeltas is the most deltas that follow one full record, so that a reader finds the full record near the topic's end.
+const MaxDeltas = 256
 
 // delta holds the fields of a Record that change from epoch to epoch. Its maps have only the entries that differ from the
 // full record of epoch Base.
@@ -135,32 +128,17 @@ type deltas struct {
 type deltaLog struct {
 	written deltas // an Outcome copies it, and its commit replaces it
 	allowed bool
-	fromMs  int64 // the Unix time from which epochs may write deltas
 }
 
-// load sets the time from which epochs may write deltas. An earlier release drops that time from the record, so a
-// record without it starts upgradeGrace again.
 func (d *deltaLog) load(log *Recorded) {
 	d.written, d.allowed = deltas{}, false
 	if log.hasDelta {
 		d.written.count = 1
 	}
-	afterGrace := time.Now().Add(upgradeGrace).UnixMilli()
-	switch {
-	case log.Epoch.Epoch == 0:
-		d.fromMs = 1
-	case log.Epoch.DeltasFromMs == 0:
-		d.fromMs = afterGrace
-	default:
-		d.fromMs = min(log.Epoch.DeltasFromMs, afterGrace) // the clock may have been ahead
-	}
 }
 
 // AllowDeltas sets whether the next epochs may write deltas, which need transactions.
 func (c *Epoch) AllowDeltas(allowed bool) { c.deltas.allowed = allowed }
-
-// IsDelta reports whether the epoch is recorded as a delta.
-func (c *Epoch) IsDelta() bool { return c.deltas.written.count > 0 }
 
 // writeRecord writes an epoch's record to the splits topic, in full or as a delta.
 func (o *Outcome) writeRecord(r *Record) error {
@@ -169,7 +147,7 @@ func (o *Outcome) writeRecord(r *Record) error {
 			return err
 		}
 	}
-	mayUseDeltas := o.last.deltas.allowed && o.layout == nil && o.began.UnixMilli() >= o.last.deltas.fromMs
+	mayUseDeltas := o.last.deltas.allowed && o.layout == nil
 	if mayUseDeltas {
 		if value := o.deltas.encode(r); value != nil {
 			o.deltas.count++

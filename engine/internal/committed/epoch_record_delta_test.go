@@ -1,12 +1,8 @@
 package committed
 
 import (
-	"encoding/json"
 	"slices"
-	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 )
 
 // expectDelta commits a row, and checks how that is recorded.
@@ -39,32 +35,7 @@ func TestDeltas(t *testing.T) {
 
 	e.last.AllowDeltas(false)
 	e.commit()
-	if e.last.IsDelta() || e.topic[DeltaKey] != nil {
+	if e.topic[DeltaKey] != nil {
 		t.Error("the delta has stayed")
-	}
-}
-
-func TestNoDeltasAfterAnUpgrade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		e := newEpochs(t, indexedFile)
-		e.expectDelta(false)
-		var released Record
-		e.must(json.Unmarshal(e.topic[EpochKey], &released))
-		released.DeltasFromMs = 0
-		e.topic[EpochKey] = encodeSide(released)
-		for range 2 {
-			e.start(indexedFile)
-			e.expectDelta(false)
-			e.expectDelta(false)
-			time.Sleep(upgradeGrace / 2)
-		}
-		e.expectDelta(false)
-		e.expectDelta(true)
-	})
-}
-
-func TestEarlierReleasesStopAtADelta(t *testing.T) {
-	if NewRecorded().applyMark(strings.TrimPrefix(DeltaKey, markKind+"/"), []byte("{}")) == nil {
-		t.Error("the key is that of a valid mark")
 	}
 }

@@ -11,14 +11,12 @@ import (
 
 // A side record is a JSON record of the splits topic that an epoch writes only if it has changed.
 //
-// Earlier releases stop at an unknown kind of record, and drop an unknown field of the epoch's own record. So a side
-// record is stored as the mark of a source without a name, which earlier releases keep and ignore. Code that reads a side
-// record must expect that an earlier release has committed epochs since the record was written.
-//
 // A key that begins with KIND/NAME, where NAME is an operator's stable name, is renamed by a Switch and deleted with that
 // operator's state. While the pipeline is distributed, only one shard may set each key.
 
-const sidePrefix = markKind + "///"
+// sidePrefix begins the key of a side record. The readers in a chain look RewoundOutputsKey up in their writer's topic,
+// whichever release they run, so the spelling cannot change.
+const sidePrefix = "mark///"
 
 // sideRecords holds side records by key. Among changes, nil is a delete.
 type sideRecords map[string][]byte

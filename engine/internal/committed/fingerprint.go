@@ -70,9 +70,8 @@ type Fingerprints struct {
 	Paths   map[string][]string          `json:"paths,omitempty"`
 	Columns map[string]map[string]string `json:"columns,omitempty"`
 	Streams map[string][]string          `json:"streams,omitempty"`
-	// Holders holds the nearest holders before each keyed operator and sink; see fingerprint_holders.go. It is nil, and
-	// not empty, if an earlier release wrote the record.
-	Holders map[string][]string `json:"holders,omitzero"`
+	// Holders holds the nearest holders before each keyed operator and sink; see fingerprint_holders.go.
+	Holders map[string][]string `json:"holders,omitempty"`
 	// Parts holds the PartHash of each part of a query that keeps a stream, by stable name.
 	Parts map[string]string `json:"parts,omitempty"`
 	// Selected holds, for each aggregate that is a part of a query, the names of the query's columns.
@@ -81,33 +80,22 @@ type Fingerprints struct {
 	// operator runs with another build or other settings.
 	Programs map[string]string `json:"programs,omitempty"`
 	// Newest has the stable names of the tables that have kept the newest row by event time ever since they began or
-	// were rebuilt. The tables of earlier releases kept the row that was read last.
+	// were rebuilt. Any other table may hold a row that was merely read last.
 	Newest map[string]bool `json:"newest,omitempty"`
 	// IntegerQueries holds dsl.Graph.IntegerQueries. It is nil, and not empty, if an earlier release wrote the record.
 	IntegerQueries []string `json:"integer_queries,omitzero"`
-	// Assumed lists the operators and targets that existed before epochs recorded fingerprints. Their fingerprints are
-	// only assumed, since an edit may have gone unnoticed.
+	// Assumed lists the operators and targets whose fingerprints are only assumed, since an edit may have gone unnoticed.
+	// A rebuild or a refresh confirms them.
 	Assumed []string `json:"assumed,omitempty"`
 }
 
-// Equal reports whether o is not nil and has the same fingerprints as f. An earlier release, which records fewer fields,
-// may have written o.
+// Equal reports whether o is not nil and has the same fingerprints as f.
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
-	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.EqualFunc(f.Targets, o.Targets, sameTarget) &&
+	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
 		maps.Equal(f.Programs, o.Programs) && maps.Equal(f.Newest, o.Newest) &&
-		(o.Holders == nil || maps.EqualFunc(f.Holders, o.Holders, slices.Equal)) &&
-		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && f.hasColumnsOf(o)
-}
-
-// hasColumnsOf reports whether the aggregates that o has recorded have the same columns in f.
-func (f *Fingerprints) hasColumnsOf(o *Fingerprints) bool {
-	for as, columns := range o.Columns {
-		if !maps.Equal(f.Columns[as], columns) {
-			return false
-		}
-	}
-	return true
+		maps.EqualFunc(f.Holders, o.Holders, slices.Equal) &&
+		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed) && maps.EqualFunc(f.Columns, o.Columns, maps.Equal)
 }
 
 // present returns the fingerprints of the present graph. It keeps an empty entry for each target of the last
@@ -151,7 +139,7 @@ func (fp *Fingerprinter) present(log *Recorded) *Fingerprints {
 			continue
 		}
 		f.Operators[as] = fp.OfOperator(n)
-		if plan.ReadsOnlyTables(n) && last.Assumes(dsl.Operator, as, as) {
+		if plan.ReadsOnlyTables(n) && was.IsAssumed(as) {
 			f.Assumed = append(f.Assumed, as)
 		}
 	}
@@ -161,7 +149,7 @@ func (fp *Fingerprinter) present(log *Recorded) *Fingerprints {
 		record.Stream = was.Targets[id].Stream
 		f.Targets[id] = record
 		f.Paths[id] = []string{fp.pathBehindResults(n)}
-		if last.Assumes(dsl.Sink, fp.names.Of(n), id) {
+		if was.IsAssumed(id) {
 			f.Assumed = append(f.Assumed, id)
 		}
 	}
@@ -194,20 +182,11 @@ func HeldRows(n *dsl.Node) traits.HeldRows {
 	return n.Op.Holds(wanted)
 }
 
-// Assumes reports whether a node existed before its fingerprint was first recorded; see Fingerprints.Assumed. The node
-// has the stable name as, and its fingerprint is recorded under id.
-func (r *Record) Assumes(kind dsl.Kind, as, id string) bool {
-	if r.Fingerprints == nil {
-		return r.Names.Owners(kind)[as] != ""
-	}
-	return slices.Contains(r.Fingerprints.Assumed, id)
-}
+// IsAssumed reports whether Assumed lists a stable name or a TargetID. f is nil before the first epoch.
+func (f *Fingerprints) IsAssumed(id string) bool { return f != nil && slices.Contains(f.Assumed, id) }
 
-// lacksOperator reports whether the record shows that the pipeline had no operator with a stable name.
+// lacksOperator reports whether the pipeline had no operator with a stable name.
 func (r *Record) lacksOperator(as string) bool {
-	if r.Names == nil { // the first release recorded no names
-		return r.Epoch == 0
-	}
 	return r.Names.Owners(dsl.Operator)[as] == ""
 }
 

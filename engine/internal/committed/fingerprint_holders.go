@@ -58,7 +58,7 @@ func (fp *Fingerprinter) presentHolders() map[string][]string {
 // MovedPast returns a holder that an edit has put before a keyed operator or a sink, or has taken from there, although both
 // stay and read the same source. It returns nil if there is none.
 func (fp *Fingerprinter) MovedPast(n *dsl.Node, last *Record) *dsl.Node {
-	if last.Fingerprints == nil || last.Fingerprints.Holders == nil || last.Names.Owners(n.Kind)[fp.names.Of(n)] == "" {
+	if last.Names.Owners(n.Kind)[fp.names.Of(n)] == "" {
 		return nil
 	}
 	staying := map[string]*dsl.Node{}

@@ -11,13 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/contract/operator"
 )
 
-// An OperatorFingerprint changes with every column of a table, and does not show which input was edited. Earlier releases
-// compare it, so it stays as it is. The hashes in this file are finer. They can show that an edit does not affect a
-// table's reader, or that the rows which the reader stores of one input are still right. An epoch of an earlier release
-// has none of these hashes.
+// An OperatorFingerprint changes with every column of a table, and does not show which input was edited. The hashes in
+// this file are finer. They can show that an edit does not affect a table's reader, or that the rows which the reader
+// stores of one input are still right. Where the last epoch lacks them, only the OperatorFingerprint decides.
 
-// unknownStream stands for the hash of a stream that an earlier release has read, and that may have been edited.
-const unknownStream = "unknown"
+// UnknownHash equals no hash. It stands for a path by which rows have come that may differ from the present one.
+const UnknownHash = "unknown"
 
 // addPaths adds the finer fingerprints of a keyed operator to f.
 func (fp *Fingerprinter) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
@@ -40,8 +39,8 @@ func (fp *Fingerprinter) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
 	switch was := last.Fingerprints; {
 	case was != nil && was.Streams[as] != nil:
 		f.Streams[as] = was.Streams[as]
-	case last.Assumes(dsl.Operator, as, as) || made != "" && (made != UpstreamHash(fp.plan.Graph, n) || !fp.sameFormats(n, last)):
-		f.Streams[as] = slices.Repeat([]string{unknownStream}, len(n.Inputs))
+	case made != "" && (made != UpstreamHash(fp.plan.Graph, n) || !fp.sameFormats(n, last)):
+		f.Streams[as] = slices.Repeat([]string{UnknownHash}, len(n.Inputs))
 	}
 }
 
@@ -226,8 +225,6 @@ func (fp *Fingerprinter) SameStream(n *dsl.Node, input int) bool {
 func (fp *Fingerprinter) retractsOtherRows(n *dsl.Node, last *Record) bool {
 	as, was := fp.names.Of(n), last.Fingerprints
 	switch {
-	case was == nil:
-		return last.Views[as] != "" && last.Views[as] != TableView(n)
 	case last.Names.Owners(dsl.Operator)[as] == "" || len(n.TableInputs()) == 0:
 		return false
 	}

@@ -22,9 +22,6 @@ func (fp *Fingerprinter) LayoutHashes() map[string]string {
 
 // HasWholeRows reports whether the last epoch's state of an operator.Narrower stores all columns of its present inputs.
 func (fp *Fingerprinter) HasWholeRows(n *dsl.Node) bool {
-	if fp.loaded.Layouts == nil { // the first two releases recorded no layouts
-		return fp.loaded.Epoch > 0 && (fp.loaded.Names == nil || fp.loaded.Names.Owners(dsl.Operator)[fp.names.Of(n)] != "")
-	}
 	return fp.loaded.Layouts[fp.names.Of(n)] == layoutHash(n.Op.StateVersion, n.Op.StateLayout.Whole())
 }
 
@@ -39,7 +36,7 @@ func HashOfLayout(version int, encoded string) string {
 	return strconv.FormatUint(h.Sum64(), 16)
 }
 
-// LayoutChanged reports whether the last epoch had an operator's state in another format, or recorded none.
+// LayoutChanged reports whether the last epoch had an operator's state in another format, or did not have it.
 func (fp *Fingerprinter) LayoutChanged(n *dsl.Node) bool {
 	return fp.loaded.Epoch > 0 && fp.loaded.Layouts[fp.names.Of(n)] != layoutHash(n.Op.StateVersion, n.Op.StateLayout)
 }

@@ -1,7 +1,6 @@
 package committed
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -25,21 +24,15 @@ type TargetRecord struct {
 	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
 	// Stream is set while the topic may hold the records of a stream that the table replaces; see sink_replaced_streams.go.
 	Stream bool `json:"stream,omitempty"`
-	// Bound tells whether the keys hold their window's "start" or "end". Earlier releases do not record it.
+	// Bound tells whether the keys hold their window's "start" or "end".
 	Bound string `json:"bound,omitempty"`
-	// KeyFormat names the format of a topic's keys. Earlier releases do not record it.
+	// KeyFormat names the format of a topic's keys.
 	KeyFormat string `json:"key_format,omitempty"`
 }
 
 // Refreshing takes the place of TargetRecord.Rows until a refresh has written the whole table to the target. It matches
 // no fingerprint, so the refresh begins again after a crash, and after a return to the previous pipeline file.
 const Refreshing = "refreshing"
-
-func sameTarget(now, was TargetRecord) bool {
-	was.Bound = cmp.Or(was.Bound, now.Bound)
-	was.KeyFormat = cmp.Or(was.KeyFormat, now.KeyFormat)
-	return was == now
-}
 
 // TargetRecord returns the record that a table's sink has once its target is up to date.
 func (fp *Fingerprinter) TargetRecord(sink *dsl.Node) TargetRecord {

@@ -12,34 +12,18 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// TableView returns a hash of the expressions between a keyed operator and the tables that it
-// reads, "" if it reads none. Epochs recorded it before they had fingerprints.
-func TableView(n *dsl.Node) string {
-	tables := n.TableInputs()
-	if len(tables) == 0 {
-		return ""
-	}
-	var between []*dsl.Node
-	for _, from := range tables {
-		for ; from.Kind == dsl.Operator && !plan.Keyed(from); from = from.Inputs[0][0].From {
-			between = append(between, from)
-		}
-	}
-	return hashExpressions(between)
-}
-
 // State stays readable when an upstream filter changes, but open windows then mix rows of both
 // versions. Epochs record a hash of the upstream expressions to show when a rebuild would help.
 
 // UpstreamHash returns a hash of the expressions upstream of a keyed operator.
 func UpstreamHash(g *dsl.Graph, n *dsl.Node) string {
-	return hashExpressions(slices.DeleteFunc(plan.UpstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
+	return HashExpressions(slices.DeleteFunc(plan.UpstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
 		return upstream == n || upstream.Kind != dsl.Operator
 	}))
 }
 
-// hashExpressions returns a hash of the operators' expressions that ignores their order.
-func hashExpressions(operators []*dsl.Node) string {
+// HashExpressions returns a hash of the operators' expressions that ignores their order.
+func HashExpressions(operators []*dsl.Node) string {
 	var texts []string
 	for _, n := range operators {
 		for _, note := range n.Op.Notes {
@@ -126,14 +110,12 @@ func rowOptions(source *dsl.Node, more []string) spec.Config {
 	return options
 }
 
-// FormatsOfState returns the SourceFormats that an operator's state was built with. The second release recorded no
-// formats, and is assumed to have run the same pipeline file.
+// FormatsOfState returns the SourceFormats that an operator's state was built with.
 func (fp *Fingerprinter) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
-	if last.Fingerprints == nil {
-		as := fp.names.Of(n)
-		return fp.SourceFormats(n, dsl.Legacy{DebeziumUTC: last.Assumes(dsl.Operator, as, as)})
-	}
 	formats := fp.SourceFormats(n, dsl.Legacy{})
+	if last.Fingerprints == nil { // the pipeline has never run
+		return formats
+	}
 	for _, source := range plan.UpstreamOf(fp.plan.Graph, []*dsl.Node{n}) {
 		id := fp.names.Of(n) + " " + fp.names.Of(source)
 		if recorded := last.Fingerprints.Formats[id]; source.Kind == dsl.Source && formats[id] != "" && recorded != "" && !isFormatOf(source, recorded) {

@@ -125,8 +125,7 @@ func (l *Log) Partitions(ctx context.Context, topic string) (int, error) {
 	return len(t.Partitions), nil
 }
 
-// NeverWritten reports whether a topic has never had a record. That identifies a sink's target as new if the last epoch
-// has recorded no targets.
+// NeverWritten reports whether a topic has never had a record.
 func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
 	n, err := l.Partitions(ctx, topic)
 	if errors.Is(err, client.ErrUnknownTopic) {

@@ -86,7 +86,7 @@ func (f *Follower) loadHistory(ctx context.Context, into *Epoch) error {
 	into.history, into.lastCommits = f.before, nil
 	var last []Commit
 	for _, r := range shards {
-		into.history, last = into.history.joined(r.History()), append(last, f.before.joined(r.History()).last())
+		into.history, last = into.history.joined(r.Terms), append(last, f.before.joined(r.Terms).last())
 	}
 	for _, shard := range f.layout.State {
 		into.lastCommits = append(into.lastCommits, last[shard])
@@ -125,7 +125,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if err := cmp.Or(CheckFormat(f.log.plan.Graph.Name, f.last.Format), f.last.ApplyDelta(f.delta)); err != nil {
 		return err
 	}
-	f.before = f.last.History()
+	f.before = f.last.Terms
 	if !f.layout.Distributed() {
 		return nil
 	}

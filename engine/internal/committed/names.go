@@ -173,7 +173,7 @@ func RemovedSources(log *Recorded, now StableNames) map[string]int {
 	owners, had := now.Owners(dsl.Source), log.Epoch.Names.Owners(dsl.Source)
 	for k, s := range log.Splits {
 		// A record without a position belongs to a partition, which is tracked by topic name.
-		if s.Position != nil && owners[k.Source] == "" && (log.Epoch.Names == nil || had[k.Source] != "") {
+		if s.Position != nil && owners[k.Source] == "" && had[k.Source] != "" {
 			gone[k.Source]++
 		}
 	}

@@ -56,8 +56,7 @@ func (ops *OperatorProgress) formerReach(n *dsl.Node, last *Record) int64 {
 	if latest, recorded := last.FormerGrids[as]; recorded && had(n.Op.StateLayout) {
 		return latest
 	}
-	// The first two releases recorded no state layouts, and had only the former layout.
-	if had(*n.Op.Timing.FormerLayout) || last.Layouts == nil && (last.Names == nil || last.Names.Owners(dsl.Operator)[as] != "") {
+	if had(*n.Op.Timing.FormerLayout) {
 		return ops.positions.latestEventTime(n, last)
 	}
 	return columnar.MinTime

@@ -16,8 +16,8 @@ import (
 )
 
 // This file stores the timeIndex of each partition. The entries of an index change once a minute, and are stored as a
-// side record. The end of an index changes with every row, and is stored in Record.Highest. An earlier release keeps the
-// side record but drops Record.Highest, so the rows that it has read are bounded by its watermark instead.
+// side record. The end of an index changes with every row, and is stored in Record.Highest. Rows that were read
+// without an index are bounded by the committed watermark instead.
 
 // indexRecord is the side record of a timeIndex.
 type indexRecord struct {

@@ -91,7 +91,7 @@ func (pv *Provenances) load(log *Recorded) {
 }
 
 func hadNode(log *Recorded, n *dsl.Node, as string) bool {
-	return log.Epoch.Epoch > 0 && (log.Epoch.Names == nil || log.Epoch.Names.Owners(n.Kind)[as] != "")
+	return log.Epoch.Names.Owners(n.Kind)[as] != ""
 }
 
 // of returns a copy of a node's provenance.

@@ -49,7 +49,7 @@ type Input struct {
 	OutOfOrder *int64 `json:"out_of_order,omitempty"`
 
 	Former bool `json:"former,omitzero"`
-	// LastEpoch is the last epoch that can have read a former input; 0 if an earlier release has dropped the input.
+	// LastEpoch is the last epoch that can have read a former input; 0 if that is unknown.
 	LastEpoch uint64 `json:"last_epoch,omitzero"`
 	// End is the highest event time in the rows of a former input; nil if that is unknown.
 	End *int64 `json:"end,omitempty"`
@@ -290,8 +290,8 @@ func (pv *Provenances) inputOf(log *Recorded, source *dsl.Node, index int) Input
 	return in
 }
 
-// unrecordedInputs returns the topics and sources that were read by a release which recorded no inputs, and that no
-// source in the pipeline file continues.
+// unrecordedInputs returns what may have fed a node that has no provenance: all topics and sources that the pipeline has
+// read, and that no source in the pipeline file continues.
 func (pv *Provenances) unrecordedInputs(log *Recorded) (all []Input) {
 	topics, sources := map[string]bool{}, map[string]bool{}
 	for tp := range log.groupOffsets {

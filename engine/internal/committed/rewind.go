@@ -61,7 +61,7 @@ func (rw *Rewinds) ForgetMarks(topic string) {
 // EndRewind makes the next epoch record the state that a rewind's backfill has computed. limit returns the highest
 // watermark that each operator can have had in the backfill. The old state's unfinished steps and provisional rows are
 // forgotten.
-func (c *Epoch) EndRewind(w Writer, backfill *Epoch, limit func(*dsl.Node) int64) error {
+func (c *Epoch) EndRewind(backfill *Epoch, limit func(*dsl.Node) int64) {
 	clear(c.Operators.emitted)
 	c.Operators.ended = nil
 	for _, f := range c.plan.Stages {
@@ -79,6 +79,4 @@ func (c *Epoch) EndRewind(w Writer, backfill *Epoch, limit func(*dsl.Node) int64
 	c.Operators.Unfinished = nil
 	c.Operators.EndFlush = false
 	c.Sinks.HasLedgers = false
-	_, err := c.Sinks.RetireProvisional(w)
-	return err
 }

@@ -95,7 +95,7 @@ func (c *Epoch) AddInputs(p *RewindPoint, source *dsl.Node) {
 // IsSettled reports whether the sinks have exactly the results up to the operators' watermarks, and no Switch is under
 // way.
 func (c *Epoch) IsSettled() bool {
-	return len(c.Operators.Unfinished)+len(c.Operators.ended)+len(c.Sinks.Provisional) == 0 && !c.Operators.EndFlush && !c.Sinks.HasLedgers && c.switchRecord == nil
+	return len(c.Operators.Unfinished)+len(c.Operators.ended) == 0 && !c.Operators.EndFlush && !c.Sinks.HasLedgers && c.switchRecord == nil
 }
 
 // NewRewindPoint returns the shard's part of a point at the last epoch, without any positions.

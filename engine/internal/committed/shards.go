@@ -103,7 +103,7 @@ func (o *Outcome) writeEpoch(r *Record) error {
 // The fields that describe the pipeline, such as names and fingerprints, stay as they are: if a new version only drains
 // the layout, package upgrade must still review its edits at the cut.
 func (r *Record) overlay(shard *Record, first bool) {
-	r.Terms = r.History().joined(shard.History())
+	r.Terms = r.Terms.joined(shard.Terms)
 	r.Epoch, r.AtMs = max(r.Epoch, shard.Epoch), max(r.AtMs, shard.AtMs)
 	r.Offsets, r.Watermarks = merged(r.Offsets, shard.Offsets), merged(r.Watermarks, shard.Watermarks)
 	r.Highest = merged(r.Highest, shard.Highest)
@@ -310,7 +310,7 @@ func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attem
 // writeCut writes the merged record of all shards as the next epoch. It returns the layout, marked as cut, and the
 // offsets to commit.
 func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record *Record, attempt uint64) (*layout.Layout, map[client.TopicPartition]client.Committed, error) {
-	record.Terms = record.History().with(commitOf(attempt, record.Epoch+1), cut.Shards)
+	record.Terms = record.Terms.with(commitOf(attempt, record.Epoch+1), cut.Shards)
 	record.Epoch++
 	cut.Epoch, cut.Cut = record.Epoch, true
 	tp := splitsPartition(l.plan)

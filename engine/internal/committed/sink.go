@@ -34,9 +34,8 @@ type SinkRecords struct {
 	Refreshes outputs.Refreshes // where each table's sink last began to write all rows to its topic
 	Reopened  []string          // the topics, or TargetIDs, that have yet to get the open windows of a table again
 
-	HasLedgers   bool                       // an end-of-input flush has left a sink ahead of the state; see package ledger
-	ledgerShapes map[string]uint64          // the first shapeOf each stream that has a ledger, by its sink's stable name
-	Provisional  map[string]provisionalRows // rows that an earlier release has flushed and no ledger has yet, by stable name
+	HasLedgers   bool              // an end-of-input flush has left a sink ahead of the state; see package ledger
+	ledgerShapes map[string]uint64 // the first shapeOf each stream that has a ledger, by its sink's stable name
 }
 
 // sinkCommit is the part of SinkRecords that an Outcome copies, and that its commit replaces.

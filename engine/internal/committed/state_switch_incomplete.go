@@ -1,8 +1,7 @@
 package committed
 
 // replacing takes the place of a hash in Record.Layouts if the changelog holds only a part of that operator's state.
-// Earlier releases recorded it while they replaced state in place. Now only a Switch after a loss of changelog records
-// does so, since no old state remains then.
+// A Switch after a loss of changelog records leaves it, since no old state remains then.
 const replacing = "replacing"
 
 // Replacing reports whether the changelog holds only a part of the state under a stable name.

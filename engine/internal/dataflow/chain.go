@@ -166,7 +166,7 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	return downstream(p.Push(o.conform(b, o.node.Op.Ports[name])))
 }
 
-// conform repairs a batch from an operator that was written for an earlier release. Such an operator may have copied the batch
+// conform repairs a batch from an operator of a Go program. Such an operator may have copied the batch
 // and moved its rows, but not the metadata that it does not know. It may also have left its input's schema in place.
 func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *columnar.Batch {
 	traces := !o.node.Op.KeepsTraces && (b.Traces != nil || b.Schema != declared)

@@ -192,8 +192,8 @@ func (all sinkWatermarks) ofShard() map[sinkwatermark.Target]int64 {
 	return watermarks
 }
 
-// hear stores the sink watermarks from the other shards' barriers. A barrier from an earlier release has no such watermark, and
-// holds nothing back.
+// hear stores the sink watermarks from the other shards' barriers. A barrier without a target's watermark holds
+// nothing back.
 func (all sinkWatermarks) hear(others []exchange.Barrier) {
 	for target, w := range all {
 		least := columnar.MaxTime

@@ -212,7 +212,7 @@ func (t *task) passAsOf(in *inputTimes) {
 	in.send(t.clock.fragment, asOf)
 }
 
-// A barrier between shards carries the as-of time of hop i in the tally whose Node is -1-i. Earlier releases ignore that tally.
+// A barrier between shards carries the as-of time of hop i in the tally whose Node is -1-i.
 
 // tallies returns the as-of times that the shard has sent, once all tasks have reported. in can be nil.
 func (in *inputTimes) tallies(hops []plan.Hop) (all []exchange.Tally) {
@@ -224,8 +224,7 @@ func (in *inputTimes) tallies(hops []plan.Hop) (all []exchange.Tally) {
 	return all
 }
 
-// hear reads the as-of times from the tallies of all shards. A shard of an earlier release sends no such times, and holds
-// nothing back. in can be nil.
+// hear reads the as-of times from the tallies of all shards. in can be nil.
 func (in *inputTimes) hear(hops []plan.Hop, tallies []exchange.Tally) {
 	if in == nil {
 		return

@@ -32,7 +32,7 @@ func (b *Builder) setFloors() {
 				t.oldRows = oldRows{until: at, file: b.env.Plan.Graph.Path}
 			}
 		}
-		for _, changes := range plan.DatedBy(n) { // an earlier release has recorded a time only for the windows downstream
+		for _, changes := range plan.DatedBy(n) { // after a rewind, only the windows downstream have a recorded time
 			for _, t := range b.stages[changes].tasks {
 				t.min.raise(at)
 			}

@@ -35,7 +35,7 @@ func (b *Book) Expire(ctx context.Context, oldestLetter uint64) error {
 	horizon = max(horizon, b.horizon)
 	keys := slices.Collect(maps.Keys(b.obsoleteKeys))
 	for key, o := range b.Outcomes {
-		if o.Epoch < horizon { // the request is deleted first, for earlier releases, which know no horizon
+		if o.Epoch < horizon {
 			keys = append(keys, requestPrefix+key, outcomePrefix+key)
 		}
 	}

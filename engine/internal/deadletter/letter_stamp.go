@@ -45,7 +45,7 @@ func (s Stamp) SamePipeline(other Stamp) bool {
 	return s.Pipeline == other.Pipeline && (s.ID == other.ID || s.ID == "" || other.ID == "")
 }
 
-// stampOf returns a letter's stamp, or the zero Stamp if it has none, like the letters of earlier releases.
+// stampOf returns a letter's stamp, or the zero Stamp if it has none.
 func stampOf(r *record.Record) (s Stamp) {
 	for headers := r.Headers(); headers.Next(); {
 		if string(headers.Key) == stampHeader && json.Unmarshal(headers.Value, &s) != nil {

@@ -63,8 +63,7 @@ type Tally struct {
 	Rows, Failed int64
 }
 
-// Barrier.SinkWatermarks are encoded as tallies whose Node is sinkTallies or lower. Earlier releases ignore such
-// tallies.
+// Barrier.SinkWatermarks are encoded as tallies whose Node is sinkTallies or lower.
 const sinkTallies = -1 << 32
 
 func (b *Barrier) addTally(t Tally) {

@@ -16,6 +16,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// StateName is the stable name of the state that holds the ledgers. No node of a pipeline can have it.
+const StateName = "sinks.ledger"
+
 // The state spaces of a Book. A ledger is the namespace given by the hash of its name.
 const (
 	streamSpace = iota

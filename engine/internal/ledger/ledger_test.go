@@ -243,7 +243,7 @@ func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 
 func TestLedgersOfRemovedSinksAreDropped(t *testing.T) {
 	task := newTask(t, 1<<20)
-	must(t, open(t, task).Stream("old", 0).Adopt(map[uint64]int{7: 2}))
+	must(t, open(t, task).Stream("old", 0).Add(map[uint64]int{7: 2}))
 	commit(t, task)
 	book := open(t, task)
 	book.Stream("new", 0)

@@ -168,9 +168,8 @@ func (s *Stream) addKey(rowHash uint64) {
 	k.Partition = append(k.Partition, columnar.PartitionOf(h, s.book.partitions))
 }
 
-// Adopt adds entries for the provisional rows that an earlier release has recorded. rows holds the number of copies, by
-// hash.
-func (s *Stream) Adopt(rows map[uint64]int) error {
+// Add adds entries for provisional rows whose event times are unknown. rows holds the number of copies, by hash.
+func (s *Stream) Add(rows map[uint64]int) error {
 	for h, copies := range rows {
 		s.resetKeys()
 		s.addKey(h)

@@ -12,6 +12,11 @@ import (
 // steps raise format 0 to format 1, in this order.
 var steps = []func(context.Context, *Pipeline) error{
 	addNames,
+	addTerms,
+	reopenSplits,
+	dropTablesOfJoins,
+	endReplacement,
+	fillLedgers,
 
 	// Positions and marks of sources.
 
@@ -21,6 +26,8 @@ var steps = []func(context.Context, *Pipeline) error{
 	raiseLayouts,
 
 	// What is still missing gets the hashes of the present format.
+	addLayoutHashes,
+	addFingerprints,
 }
 
 // NewLog is committed.NewLog for a pipeline of any format up to the present one.

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -16,7 +15,7 @@ type report struct {
 	Run          uint64          `json:"run"`
 	Status       Status          `json:"status"`
 	RowsIn       int64           `json:"rows_in,omitzero"`
-	RowsWritten  *int64          `json:"rows_written"` // nil from an earlier release
+	RowsWritten  int64           `json:"rows_written"`
 	Late         int64           `json:"late,omitzero"`
 	Commits      int64           `json:"commits,omitzero"`
 	Aborts       int64           `json:"aborts,omitzero"`
@@ -63,7 +62,7 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 }
 
 func (p *Progress) encode(s shardStats) []byte {
-	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
+	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
 	r.Fronts, r.Totals = s.watermarkStatus, s.Totals.WithoutCauses()
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
@@ -108,6 +107,6 @@ func (r *report) toStats() shardStats {
 		t.Edges = append(t.Edges, EdgeStats{Rows: e[0], Bytes: e[1]})
 	}
 	t.total()
-	t.RowsWritten = *cmp.Or(r.RowsWritten, &t.RowsOut)
+	t.RowsWritten = r.RowsWritten
 	return t
 }

@@ -81,7 +81,7 @@ func (t *shardStats) total() {
 		if n.Kind == dsl.Sink {
 			t.RowsOut += n.In
 		}
-		t.Late = max(t.Late, n.Late) // a record can become several rows, and an earlier release reports only nodes
+		t.Late = max(t.Late, n.Late) // a record can become several rows
 		t.Errors += n.Errors
 		if t.metered[i] {
 			t.Lag, metered = addLag(t.Lag, metered, n.Lag), true

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/migrate"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
@@ -49,7 +51,7 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 	}
 	listed = slices.DeleteFunc(listed, func(t *client.Topic) bool { return topicname.PipelineOf(t.Name) != o.name })
 	last, distributed, err := o.lastEpoch(ctx, c)
-	if err != nil {
+	if err = cmp.Or(err, committed.CheckFormat(o.name, last.Format)); err != nil { // a newer format may have further topics
 		return h, err
 	}
 	recorded := recordedTopics(o.name, last, distributed)
@@ -139,12 +141,10 @@ func recordedTopics(pipeline string, last *committed.Record, distributed bool) (
 func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, last *committed.Record, recorded []string) (bool, error) {
 	suffix := strings.TrimPrefix(t.Name, o.name)
 	switch {
-	case slices.Contains(recorded, t.Name), slices.Contains(last.UnusedTopics, t.Name):
+	case slices.Contains(recorded, t.Name), slices.Contains(last.UnusedTopics, t.Name), slices.Contains(migrate.UnrecordedTopics(o.name, last), t.Name):
 		return true, nil
 	case suffix == topicname.StatusSuffix, suffix == topicname.ReplaysSuffix, suffix == topicname.ArrivalsSuffix:
 		return true, nil
-	case suffix == topicname.ChangelogSuffix && last.Epoch > 0 && last.Names == nil && last.Fingerprints == nil:
-		return true, nil // the first release did not record operators in its epochs
 	case last.Epoch > 0, strings.HasPrefix(suffix, topicname.Outbox), suffix == topicname.ShardsSuffix, suffix == topicname.ExchangeSuffix:
 		return false, nil
 	}

@@ -95,7 +95,7 @@ type Worker struct {
 	// Status and Host are "" if the worker writes no reports. Such a worker cannot be paused either.
 	Status monitor.Status
 	Host   string
-	// Build identifies the worker's executable, whose Go code Version does not cover. Earlier releases report no build.
+	// Build identifies the worker's executable, whose Go code Version does not cover. It is "" if the worker reports none.
 	Build string
 }
 

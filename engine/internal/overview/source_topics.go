@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
-// Reads returns the topics that a pipeline reads, and how it reads each. If the splits topic cannot be read, or an
-// earlier release ran the pipeline last, Reads returns the topics in which the pipeline has offsets, each with
+// Reads returns the topics that a pipeline reads, and how it reads each. If the splits topic cannot be read, or its
+// last record does not say that, Reads returns the topics in which the pipeline has offsets, each with
 // committed.UnknownReading.
 func Reads(ctx context.Context, c *client.Client, pipeline string) (map[string]committed.Reading, error) {
 	last := &New(pipeline, nil).last

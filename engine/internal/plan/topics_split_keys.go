@@ -1,7 +1,6 @@
 package plan
 
-// A source can have two records in the splits topic that belong to none of its splits. Earlier releases mistake them for
-// deleted files.
+// A source can have two records in the splits topic that belong to none of its splits.
 const (
 	// AllSplits names a record without a position. Its watermark is a lower bound for all splits whose own records are
 	// no newer. So the watermarks of thousands of finished files can rise without a new record for each file.

@@ -68,9 +68,6 @@ func (l *ledgers) open(backend *state.Backend) error {
 			l.tables[n] = book.Table(l.last.Names.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
 		default:
 			l.streams[n] = book.Stream(l.last.Names.Of(n), l.last.Sinks.LedgerSalt(n))
-			if err := l.streams[n].Adopt(l.last.Sinks.Provisional[l.last.Names.Of(n)].Known); err != nil {
-				return fmt.Errorf("sink %s: %w", n.Name, err)
-			}
 		}
 	}
 	book.DropUnopened()
@@ -186,9 +183,6 @@ func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 	if l.plan.Temporary {
 		return l.state.Changed(), l.state.Err()
 	}
-	if changed, err = l.last.Sinks.RetireProvisional(l.txn.Log); err != nil {
-		return false, err
-	}
 	if err := l.publishOutdated(ctx); err != nil {
 		return false, err
 	}
@@ -197,7 +191,7 @@ func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
 	}
 	l.last.Sinks.HasLedgers = !l.book.Empty() || l.sweeping()
-	return changed || written, nil
+	return written, nil
 }
 
 // finalize makes the open epoch's changes to the ledgers final.
@@ -206,7 +200,6 @@ func (l *ledgers) finalize() {
 		return
 	}
 	l.state.Commit()
-	l.last.Sinks.Provisional = nil
 	for n, rows := range l.outdated {
 		l.progress.Node(n).Outdated.Add(rows)
 	}

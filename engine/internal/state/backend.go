@@ -22,6 +22,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/vfs"
@@ -168,9 +169,8 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// LedgerNode owns the store of the sinks' ledgers, as an operator owns its state. No node of a
-// pipeline can have its name.
-var LedgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism: 1}
+// LedgerNode owns the store of the sinks' ledgers, as an operator owns its state.
+var LedgerNode = &dsl.Node{Name: ledger.StateName, Kind: dsl.Operator, Parallelism: 1}
 
 // storeOwners returns the nodes that have a store. Only an end-of-input flush fills the ledgers, so an unbounded
 // pipeline needs their store only if it was once bounded.

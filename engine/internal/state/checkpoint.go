@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
@@ -229,12 +228,4 @@ func (b *Backend) setCommitMeta(t *statestore.Task) {
 	for _, part := range t.Partitions() {
 		t.SetMeta(part, b.Last.LastCommit(part).Bytes())
 	}
-}
-
-// commitOf returns the newest commit whose rows a partition's store may hold.
-func commitOf(pos statestore.Position) committed.Commit {
-	if c, ok := committed.ParseCommit(pos.Meta); ok {
-		return c
-	}
-	return committed.Commit{Epoch: max(pos.Epoch, 1) - 1} // an earlier release stored no commit, and may have used the next epoch's number
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/migrate"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -165,7 +166,7 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 // With transactions that also holds if one offset follows: a record and its commit marker take two.
 func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent, epoch uint64, h committed.History) bool {
 	current := pos.Offset == end || pos.Offset == end-1 && !b.AtLeastOnce
-	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && h.Has(commitOf(pos)) && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)
+	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && h.Has(migrate.CommitOfCheckpoint(pos)) && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)
 }
 
 // CheckpointsCover reports whether the checkpoints hold all that the changelog has lost in the backend's partitions.
@@ -195,7 +196,7 @@ func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.RecoverySca
 				continue
 			}
 			pos, ok := k.tasks[k.owner[part]].Position(int32(part))
-			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, ends[part], last.Changelog, last.Epoch, last.History()))
+			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, ends[part], last.Changelog, last.Epoch, last.Terms))
 		}
 		k.release()
 	}

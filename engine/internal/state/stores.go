@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"sync"
 	"sync/atomic"
 
@@ -101,10 +102,7 @@ func (s *Stores) store(name string, identity statestore.Identity) (*store, error
 		return st, nil
 	}
 	o := s.options
-	dir, err := stateDir(o.FS, o.Dir, name)
-	if err != nil {
-		return nil, err
-	}
+	dir := path.Join(o.Dir, stateDirName(name))
 	opened, err := statestore.Open(statestore.Options{
 		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan, s.limit()), Budget: s.budget, Identity: identity, Supersede: true,
 		Lazy: o.Plan.Temporary,

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -20,9 +19,6 @@ func DeleteUnused(ctx context.Context, sh *shard.Shard) error {
 	s, names := storeOf(sh), slices.Clone(sh.Last.Names.Dropped)
 	if len(names) == 0 {
 		return nil
-	}
-	if sh.Last.Sinks.HasLedgers { // an earlier release has filled the ledgers again since a rewind
-		names = slices.DeleteFunc(names, func(as string) bool { return as == state.LedgerNode.Name })
 	}
 	err := s.write(ctx, func(put committed.RecordFunc) error {
 		if err := s.deleteKeysOf(ctx, names, put); err != nil {

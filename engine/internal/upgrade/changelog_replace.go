@@ -136,9 +136,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 			if r.chain != nil {
 				r.recordChain()
 			}
-			if err := last.EndRewind(s.commits.Txn.Log, backfill.Last, r.limit); err != nil {
-				return err
-			}
+			last.EndRewind(backfill.Last, r.limit)
 			if err := r.markSinks(ctx); err != nil {
 				return err
 			}

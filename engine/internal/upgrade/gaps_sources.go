@@ -284,7 +284,7 @@ func (all *replays) inspectTopic(ctx context.Context, n *dsl.Node, source connec
 	return all.findArrivals(ctx, n, r, read)
 }
 
-// findOrigin sets p.origin, and reports whether the origin is known. Early releases did not record it.
+// findOrigin sets p.origin, and reports whether the origin is known.
 func (all *replays) findOrigin(ctx context.Context, source connectors.Source, p *partitionReplay) (known bool, err error) {
 	origin, recorded := all.last.Positions.Origin(p.tp)
 	p.origin = origin.First

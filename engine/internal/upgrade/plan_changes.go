@@ -42,9 +42,9 @@ func findChanges(p *planner) []OperatorState {
 		all = append(all, changeOf(p, f.Head))
 	}
 	for _, as := range slices.Sorted(maps.Keys(p.stored)) {
-		lostEarlier := p.Recorded.Epoch.Names != nil && had[as] == ""
+		lostEarlier := had[as] == ""
 		if entries := p.stored[as].entries(); has[as] == "" && entries > 0 && !lostEarlier {
-			all = append(all, removed(p, OperatorState{Operator: cmp.Or(had[as], as), Entries: entries, stableName: as}))
+			all = append(all, removed(OperatorState{Operator: cmp.Or(had[as], as), Entries: entries, stableName: as}))
 		}
 	}
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
@@ -142,7 +142,6 @@ func compareState(p *planner, s *OperatorState, layout *statelayout.Stored) {
 	describeKept(p, s, layout)
 	if doubt := cmp.Or(why, requestedStaleReason(p, n), p.past.staleReason(n)); doubt != "" {
 		s.set(stale, doubt)
-		s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.past.formatChanged(n) // a new release has changed the format, not the user
 	}
 	if lack != nil && lack.Optional {
 		s.set(stale, lack.Text+"; it is null in them")
@@ -184,7 +183,7 @@ func requestedStaleReason(p *planner, n *dsl.Node) string {
 		return ""
 	case p.LostRows && p.past.existed(n):
 		return "it may lack rows that were lost between shards"
-	case plan.ReadsOnlyTables(n) && p.Recorded.Epoch.Assumes(dsl.Operator, as, as):
+	case plan.ReadsOnlyTables(n) && p.Recorded.Epoch.Fingerprints.IsAssumed(as):
 		return "an older Millrace built its state, and did not notice every edit"
 	case renewed != nil:
 		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, outdatedReading(p.past, renewed[0]))
@@ -233,38 +232,12 @@ func whyUnreadable(op *operators.Plan, stored *statelayout.Stored) string {
 	return ""
 }
 
-// removed describes stored state that no operator uses. The first release did not record the names of operators, so
-// after that release the state may be left from an even older run. The run then only warns, since an unchanged pipeline
-// must start.
-func removed(p *planner, s OperatorState) OperatorState {
-	if joinTookOver(p, s.Operator) {
-		s.Fate, s.Reason = StateMigrated, "the join that reads this table holds it now"
-		s.dropped = true
-		return s
-	}
+// removed describes stored state that no operator uses.
+func removed(s OperatorState) OperatorState {
 	s.set(unusable, "no operator in the file uses its state")
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
 	if owner, _, isPart := strings.Cut(s.Operator, "."); isPart {
 		s.Remedy = fmt.Sprintf("if %s has another name now, give it `was: %[1]s`", owner)
 	}
-	if p.Recorded.Epoch.Names == nil {
-		s.change = unchanged
-		s.Fate, s.warn = StateLost, true
-	}
 	return s
-}
-
-// joinTookOver reports whether an operator is a source's own table that an older release kept only to feed stateless
-// operators before a join. Those stateless operators now run on the source's changes.
-func joinTookOver(p *planner, operator string) bool {
-	name, isTable := strings.CutSuffix(operator, ".table")
-	if !isTable || p.Recorded.Epoch.Fingerprints != nil {
-		return false
-	}
-	for source := range p.plan.Tables {
-		if source.Name == name || source.Was == name {
-			return true
-		}
-	}
-	return false
 }

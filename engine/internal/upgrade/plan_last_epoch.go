@@ -23,9 +23,8 @@ func (p past) existed(n *dsl.Node) bool {
 	return p.recorded.Epoch.Names.Owners(dsl.Operator)[p.last.Names.Of(n)] != ""
 }
 
-// isNew reports whether the last epoch is known to lack the keyed operator n. The first release recorded no operators,
-// so after that release no operator counts as new.
-func (p past) isNew(n *dsl.Node) bool { return p.recorded.Epoch.Names != nil && !p.existed(n) }
+// isNew reports whether the pipeline has run, and its last epoch lacks the keyed operator n.
+func (p past) isNew(n *dsl.Node) bool { return p.recorded.Epoch.Epoch > 0 && !p.existed(n) }
 
 // hadInput reports whether an earlier run has read a source that feeds, or once fed, one of the nodes.
 func (p past) hadInput(nodes ...*dsl.Node) bool {
@@ -127,18 +126,8 @@ func (p past) hasVerdict(n *dsl.Node) bool {
 	return recorded || p.isAddedLate(n)
 }
 
-// interrupted reports whether an earlier release has replaced only a part of an operator's state.
+// interrupted reports whether the changelog holds only a part of an operator's state.
 func (p past) interrupted(n *dsl.Node) bool { return p.recorded.Epoch.Replacing(p.last.Names.Of(n)) }
-
-// abandoned returns the stable names under which an earlier release began to write state, for operators that are in
-// neither the last epoch nor the file. That state must be deleted, so that no later operator finds it.
-func (p past) abandoned() []string {
-	last := &p.recorded.Epoch
-	had, has := last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(last.Layouts)), func(as string) bool {
-		return !last.Replacing(as) || had[as] != "" || has[as] != "" || slices.Contains(p.last.Names.Dropped, as)
-	})
-}
 
 // staleReason returns why an operator's readable state differs from the state that the present file would have built,
 // or "".

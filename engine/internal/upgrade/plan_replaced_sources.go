@@ -16,7 +16,7 @@ func (p *planner) planReplacedSources() (all []OperatorState) {
 	had := p.Recorded.Epoch.Names.Owners(dsl.Source)
 	i := slices.IndexFunc(p.plan.Sources, func(f *plan.Fragment) bool {
 		n := f.Head
-		return p.Recorded.Epoch.Names != nil && had[p.last.Names.Of(n)] == "" && n.PartOf == "" && p.plan.SourceTopics(n) == "" && !p.plan.IsTableSource(n)
+		return had[p.last.Names.Of(n)] == "" && n.PartOf == "" && p.plan.SourceTopics(n) == "" && !p.plan.IsTableSource(n)
 	})
 	if i < 0 {
 		return nil

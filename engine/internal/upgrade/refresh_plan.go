@@ -22,7 +22,7 @@ type sinkChange struct {
 	edited      bool   // the table's state gets other columns
 	discarded   bool   // changes that waited in its outbox are lost
 	trimmed     bool   // its topic has deleted rows
-	unchecked   bool   // an older release recorded no fingerprint, and the user asks for a refresh
+	unchecked   bool   // its fingerprint is only assumed, and the user asks for a refresh
 	verdict     string // the reason of the sink's verdict, if the refresh is to clear it
 }
 
@@ -31,12 +31,6 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 	var all []OperatorState
 	for _, n := range p.plan.TableSinks() {
 		c := p.sinkChange(n, operators)
-		if p.Recorded.Epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && plan.Keyed(c.table) && plan.KeepsAllRows(c.table) {
-			var err error
-			if c.isNew, err = p.topics.NeverWritten(ctx, n.Sink.Topic); err != nil {
-				return nil, err
-			}
-		}
 		if plan.Keyed(c.table) && c.adaptToColumns(p, operators) && c.reason() != "" {
 			all = append(all, planReopening(p.plan, c))
 			continue
@@ -72,26 +66,14 @@ func planSinks(ctx context.Context, p *planner, operators []OperatorState) ([]Op
 	return append(all, p.planFinalSinks()...), nil
 }
 
-// reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
-func (p *planner) reportAssumptions() {
-	if p.Recorded.Epoch.Fingerprints == nil && len(p.last.Fingerprints.Next.Assumed) > 0 && len(p.policy.Rebuild) == 0 {
-		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit downstream of a table; " +
-			"if you have ever made one, now included, run once with --rebuild-state all")
-	}
-}
-
 func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange {
 	id := p.last.Names.TargetID(n)
 	c := &sinkChange{sink: n, table: plan.PathTo(n.Inputs[0][0]).Origin, now: p.last.Fingerprints.TargetRecord(n)}
-	assumed := p.Recorded.Epoch.Assumes(dsl.Sink, p.last.Names.Of(n), id)
-	if recorded := p.Recorded.Epoch.Fingerprints; recorded != nil {
-		was, known := recorded.Targets[id]
-		topicID := recorded.Topics[n.Sink.Topic]
-		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Next.Topics[n.Sink.Topic]
-		c.restored = c.isNew && known && p.Restored(n)
-	} else {
-		c.was, c.isNew = c.now, !assumed
-	}
+	recorded := cmp.Or(p.Recorded.Epoch.Fingerprints, &committed.Fingerprints{})
+	was, known := recorded.Targets[id]
+	topicID := recorded.Topics[n.Sink.Topic]
+	c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Next.Topics[n.Sink.Topic]
+	c.restored = c.isNew && known && p.Restored(n)
 	if c.was.KeyFormat != "" && c.was.KeyFormat != c.now.KeyFormat {
 		c.was.Keys += " in " + c.was.KeyFormat
 	}
@@ -112,7 +94,7 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 	}
 	c.lost = c.lost && !c.rebuilt
 	c.trimmed = p.lacksRows(n) || p.Trimmed(n) && p.refreshRequested(c)
-	c.unchecked = assumed && p.refreshRequested(c)
+	c.unchecked = recorded.IsAssumed(id) && p.refreshRequested(c)
 	if c.rebuilt || p.refreshRequested(c) {
 		c.verdict = p.verdicts[n].Reason
 	}
@@ -213,7 +195,7 @@ func newTargetFor(p past, sink *dsl.Node) string {
 	switch {
 	case plan.Target(sink) == "":
 		return "a new name"
-	case p.recorded.Epoch.Fingerprints == nil: // the last epoch knew sinks only by name
+	case p.recorded.Epoch.Fingerprints.IsAssumed(p.last.Names.TargetID(sink)): // only its name ties it to its target
 		return "a new name and a new " + sink.Verb
 	}
 	return "a new " + sink.Verb

@@ -22,7 +22,7 @@ func (p *planner) planCorrectedSink(ctx context.Context, s *OperatorState, c *si
 	if windows == nil || windows.Op.Corrected == nil {
 		return nil
 	}
-	c.isNew = c.isNew || p.Recorded.Epoch.Fingerprints == nil // the first releases did not record which targets had tables
+	c.isNew = c.isNew || p.Recorded.Epoch.Fingerprints.IsAssumed(p.last.Names.TargetID(n)) // it may never have had a table
 	if c.isNew {
 		if had, err := p.hasStream(ctx, n); !had || err != nil {
 			return err
@@ -68,7 +68,7 @@ func (p *planner) hasStream(ctx context.Context, sink *dsl.Node) (bool, error) {
 		}
 		return false, nil
 	}
-	return last.Names == nil || last.Names.Owners(dsl.Sink)[p.last.Names.Of(sink)] != "", nil
+	return last.Names.Owners(dsl.Sink)[p.last.Names.Of(sink)] != "", nil
 }
 
 // newTargetForStream is newTargetFor for a sink that may have written a stream. No epoch records the file of a stream.

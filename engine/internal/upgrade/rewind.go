@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -27,10 +26,6 @@ import (
 //     its rows were written before, and the workers emit it as soon as they have sent the splits' watermarks.
 //  3. One epoch moves the positions and switches to the new state. Until then a rewind can simply begin again.
 //  4. The command writes to no sink. It marks the sinks of tables for a refresh, which the workers carry out.
-
-// ErrUnfinishedRewind is wrapped by the error of Rewind if it has failed to finish an interrupted rewind of an earlier
-// release. Such a release replaced the state in place.
-var ErrUnfinishedRewind = errors.New("the rewind is unfinished")
 
 // ErrUncut means that a pipeline's shards have not reached a consistent cut.
 var ErrUncut = errors.New("rows may be between the pipeline's shards")
@@ -84,7 +79,6 @@ func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recou
 	if err := p.commitBroken(ctx, s); err != nil {
 		return nil, err
 	}
-	unfinished := p.Recorded.Epoch.Rewinding != nil
 	r, err := p.planRewind(ctx, s, q)
 	if err == nil {
 		err = r.prepareEpoch(ctx)
@@ -100,9 +94,6 @@ func Rewind(ctx context.Context, s *shard.Shard, q RewindRequest) (monitor.Recou
 			}
 			return q.Ready(commit)
 		})
-	}
-	if err != nil && unfinished {
-		return nil, fmt.Errorf("%w: %w", ErrUnfinishedRewind, err)
 	}
 	if err == nil {
 		if err := DeleteUnused(ctx, s); err != nil {
@@ -141,20 +132,10 @@ func rewindPolicy(acceptGap bool) *StatePolicy {
 	return &StatePolicy{AcceptGap: acceptGap, MovedOffsets: committed.UndoOffsets}
 }
 
-// checkNoRewind refuses a run after an interrupted rewind, unless the run rebuilds or drops all state.
-func (p *planner) checkNoRewind() error {
-	to := p.Recorded.Epoch.Rewinding
-	if to == nil || slices.Contains(p.policy.Rebuild, AllOperators) || slices.Contains(p.policy.Drop, AllOperators) {
-		return nil
-	}
-	return fmt.Errorf("a rewind of pipeline %s was interrupted, and has replaced only a part of its state: finish it by running %s, or give it up and run with --rebuild-state all",
-		p.plan.Graph.Name, shell.Rewind(p.plan.Graph.Name, timeText(*to)))
-}
-
 // prepareEpoch prepares the epoch that records the rewind.
 func (r *rewind) prepareEpoch(ctx context.Context) error {
 	s := r.shard
-	s.Last.Names.Dropped = slices.Concat(s.Last.Names.Dropped, r.past.abandoned(), r.removed)
+	s.Last.Names.Dropped = slices.Concat(s.Last.Names.Dropped, r.removed)
 	if err := s.CreateTopics(ctx); err != nil {
 		return err
 	}

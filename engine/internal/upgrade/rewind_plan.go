@@ -74,8 +74,7 @@ type rewind struct {
 	inexact  *rewindGap // set if a sink needs a rewind point, and there is none
 }
 
-// planRewind plans a rewind of the epoch that s has loaded. It prefers the earlier time of an interrupted rewind, since
-// the same relative time, such as -1h, means a later time now.
+// planRewind plans a rewind of the epoch that s has loaded.
 func (p *planner) planRewind(ctx context.Context, s *shard.Shard, q RewindRequest) (*rewind, error) {
 	p.link = q.Link
 	to, at := q.To, columnar.MinTime
@@ -94,11 +93,6 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, q RewindReques
 		return nil, err
 	}
 	s.Last.LoadOffsets(&p.Resume)
-	if begun := p.Recorded.Epoch.Rewinding; begun != nil && *begun < at && q.Link == nil {
-		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil && r.allowed() {
-			return r, nil
-		}
-	}
 	r, err := p.planExactRewind(ctx, s, splits, at)
 	if err != nil {
 		return nil, err

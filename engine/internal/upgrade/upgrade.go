@@ -87,9 +87,6 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 			return nil, err
 		}
 	}
-	if err := p.checkNoRewind(); err != nil {
-		return nil, err
-	}
 	p.Resume.Report(p.logger)
 	for _, text := range slices.Concat(p.Recorded.Migration.Warnings, p.unverified) {
 		p.logger.Warn(text)
@@ -107,7 +104,6 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	}
 	if err == nil {
 		p.reportUnusedPolicy(all)
-		p.reportAssumptions()
 	}
 	return slices.DeleteFunc(all, func(s OperatorState) bool { return s.isUnlisted() }), err
 }
@@ -189,7 +185,7 @@ func (p *planner) previewIsOutdated(ctx context.Context) bool {
 		return false
 	}
 	was, now := &p.Recorded.Epoch, &found.Recorded.Epoch
-	return now.Epoch != was.Epoch && now.Fingerprints != nil && !now.Fingerprints.Equal(was.Fingerprints)
+	return now.Epoch != was.Epoch && now.Epoch > 0 && !now.Fingerprints.Equal(was.Fingerprints)
 }
 
 // ResumePolicyOf returns the part of a policy that concerns the input.
@@ -221,9 +217,6 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 	}
 	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
 		return nil, nil
-	}
-	if err := p.checkNoRewind(); err != nil {
-		return nil, err
 	}
 	if len(p.Changelog.Lost) > 0 {
 		if p.Changelog.Covered, err = covered(ctx, p.RecoveryScan); err != nil {
@@ -263,7 +256,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 // unchanged reports whether the last epoch shows that every operator can use its state as it is.
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
-	return last.Names != nil && last.Rewinding == nil && last.Lacking == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
+	return last.Lacking == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
 		len(p.planOutboxes()) == 0 && len(p.planReplacedSources()) == 0 && len(p.last.Names.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.Fingerprints.LayoutHashes()) && p.last.Fingerprints.Next.Equal(last.Fingerprints) &&
@@ -311,7 +304,6 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if !s.Suspended() {
 		p.reportUnusedPolicy(found)
 	}
-	p.reportAssumptions()
 	if err := p.retireIntakes(ctx, s, found); err != nil {
 		return nil, nil, err
 	}
@@ -369,7 +361,6 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 // work.
 func (p *planner) schedule(found []OperatorState) *Work {
 	w := &Work{replays: p.replays, acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
-	p.last.Names.Dropped = append(p.last.Names.Dropped, p.past.abandoned()...)
 	for _, s := range found {
 		if s.dropped {
 			p.last.Names.Dropped = append(p.last.Names.Dropped, s.stableName)
