@@ -180,8 +180,8 @@ func TestEpochsRecordWhatMoves(t *testing.T) {
 		thaw()
 		s.must(a.stop())
 		s.must(b.stop())
-		if delta := s.lastDelta(); delta != "" || s.lastRecord().Offsets["in/0"] != 8 {
-			t.Errorf("a clean stop has left the delta %q after %+v", delta, s.lastRecord())
+		if r := s.lastRecord(); r.Offsets["in/0"] != 8 {
+			t.Errorf("the last record is %+v", r)
 		}
 	})
 }

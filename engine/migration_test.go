@@ -1,65 +1,164 @@
 package engine
 
 import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/typed"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/kafka/client"
 )
 
-type (
-	oldKeyState struct{ ID int64 }
-	newKeyState struct{ ID float64 }
-)
+// The archives in cli/testdata/state have what the releases really wrote. These tests cover the forms that none of them
+// has, and the order of the take-over.
 
-func registerRelease[State any](name string, of func(id int64) State, migrate typed.Migration[State]) {
-	type process = typed.Process[oldKeyState, State, struct{ Total int64 }]
-	s, err := typed.Keyed("remember", "Keeps an ID.", func(struct{}) process {
-		return process{Migrate: migrate, Row: func(k *typed.Key[State, struct{ Total int64 }], r oldKeyState) error {
-			k.State = of(r.ID + 1)
-			return nil
-		}}
+// splitsRecords returns the last value of each key in the splits topic.
+func (s *site) splitsRecords() map[string]string {
+	all := map[string]string{}
+	eachRecord(s.t, s.cluster, "p.splits", true, func(key, value string, deleted bool) {
+		if all[key] = value; deleted {
+			delete(all, key)
+		}
 	})
-	if err != nil {
-		panic(err)
+	return all
+}
+
+// storeAs gives the last record of a stopped pipeline another format, and lets edit change its fields.
+func (s *site) storeAs(format int, edit func(fields map[string]any)) {
+	s.t.Helper()
+	text, err := json.Marshal(s.lastRecord())
+	s.must(err)
+	var fields map[string]any
+	decoder := json.NewDecoder(strings.NewReader(string(text)))
+	decoder.UseNumber()
+	s.must(decoder.Decode(&fields))
+	fields["format"] = format
+	edit(fields)
+	text, err = json.Marshal(fields)
+	s.must(err)
+	s.writeSplits(map[string][]byte{committed.EpochKey: text, committed.DeltaKey: nil, committed.FormatKey: nil})
+}
+
+func (s *site) writeSplits(records map[string][]byte) {
+	p := s.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	for key, value := range records {
+		s.must(p.Append("p.splits", 0, time.Now().UnixMilli(), []byte(key), value))
 	}
-	s.Name = name
-	operators.Register(s)
+	s.must(p.Flush(s.t.Context()))
 }
 
-func init() {
-	convert := func(id int64) newKeyState { return newKeyState{float64(id)} }
-	registerRelease("first_release", func(id int64) oldKeyState { return oldKeyState{id} }, typed.Migration[oldKeyState]{})
-	registerRelease("faulty_release", convert, typed.From(func(old oldKeyState) newKeyState { return convert(1 / (old.ID - 5)) }))
-	registerRelease("second_release", convert, typed.From(func(old oldKeyState) newKeyState { return convert(old.ID) }))
+func (s *site) expectPresentFormat() {
+	s.t.Helper()
+	if r := s.lastRecord(); r.Format != committed.Format || s.splitsRecords()[committed.FormatKey] == "" {
+		s.t.Errorf("the format is %d, and the records are %q", r.Format, s.splitsRecords())
+	}
 }
 
-// The end of a migration was only logged, by each task, and only with --verbose.
-func TestTheOverviewShowsTheMigrationOfAnIdlePipeline(t *testing.T) {
-	inFleet(t, func(f *fleet) {
-		run := func(verb string, shows func(Migration) bool) {
-			workers := f.startTwo(`pipeline: p
-options: {workers: 2, state_partitions: 4}
-sources: {s: {topic: in, schema: {id: int64}, event_time: {expr: "from_unix(id, 's')", out_of_order: 0s}}}
-operators: {m: {from: s, ` + verb + `: {by: id}}}
-sinks: {totals: {from: m, topic: totals}}
-`)
-			time.Sleep(15 * time.Second)
-			f.endInput()
-			o, err := Observe("p").Overview(f.Context(), f.client.Cluster())
-			noError(f.T, err)
-			if m := o.Stats.Nodes[1].Migration; len(o.Shards) != 2 || !shows(m) || o.Workers[1].Build == "" {
-				f.Errorf("%s: %+v on %+v", verb, m, o.Workers)
-			}
-			for _, w := range workers {
-				noError(f.T, w.stop())
-			}
+func TestANewerFormatIsRefused(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.expectPresentFormat()
+		s.storeAs(committed.Format+1, func(map[string]any) {})
+		before := s.splitsRecords()
+		s.refused(totalsFile, Options{}, fmt.Sprint("in format ", committed.Format+1), "cannot be downgraded")
+		if !maps.Equal(s.splitsRecords(), before) {
+			t.Error("the refused run has changed the records")
 		}
-		run("first_release", func(m Migration) bool { return m.Partitions == 0 })
-		run("faulty_release", func(m Migration) bool { return m.Partitions == 4 && m.Done == 2 && m.Failed == 1 })
-		for range 2 {
-			run("second_release", func(m Migration) bool { return m.Partitions == 4 && m.Done == 4 && m.Failed == 0 })
+	})
+}
+
+// After a migration, only the new program could run the previous file, and it would find hashes that match no file.
+func TestARefusedEditIsNotMigrated(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.storeAs(0, func(map[string]any) {})
+		before := s.splitsRecords()
+		s.refused(strings.Replace(totalsFile, "aggregate: {", "aggregate: {key: v, ", 1), Options{}, "--rebuild-state")
+		if !maps.Equal(s.splitsRecords(), before) {
+			t.Error("the refused run has changed the records")
 		}
+		s.add(1)
+		s.resumes(Options{}, 12)
+		s.expectPresentFormat()
+	})
+}
+
+func TestARecordOfTheFirstReleaseContinues(t *testing.T) {
+	for _, o := range []Options{{}, {AtLeastOnce: true}} {
+		t.Run(fmt.Sprint("at least once: ", o.AtLeastOnce), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.stopAt11(o)
+				s.storeAs(0, func(fields map[string]any) {
+					maps.DeleteFunc(fields, func(name string, _ any) bool { return name != "epoch" && name != "offsets" && name != "topic_ids" })
+				})
+				const ended = "split/gone/YQ"
+				s.writeSplits(map[string][]byte{ended: fmt.Appendf(nil, `{"epoch":1,"position":"AA==","watermark":%d}`, math.MaxInt64)})
+				s.trim("in")
+				s.add(1)
+				s.resumes(o, 12)
+				s.expectPresentFormat()
+				if split := s.splitsRecords()[ended]; split == "" || strings.Contains(split, fmt.Sprint(math.MaxInt64)) {
+					t.Errorf("the split that had ended has the record %q", split)
+				}
+			})
+		})
+	}
+}
+
+func TestStateThatARewindHasHalfReplacedIsRebuilt(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.storeAs(0, func(fields map[string]any) {
+			fields["layouts"], fields["rewinding"] = map[string]string{"t": "replacing"}, 0
+		})
+		states, err := PlanState(t.Context(), s.options(totalsFile, Options{}))
+		if s.must(err); !strings.Contains(fmt.Sprint(states), "interrupted") {
+			t.Errorf("the plan is %v", states)
+		}
+		s.resumes(Options{}, 11)
+	})
+}
+
+func TestARewindMigrates(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.storeAs(0, func(map[string]any) {})
+		s.must(Rewind(t.Context(), s.options(totalsFile, Options{}), time.Time{}, PauseInfo{}))
+		s.expectPresentFormat()
+		s.add(1)
+		s.resumes(Options{}, 12)
+	})
+}
+
+func TestNothingIsMigratedBesideAnOlderWorker(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.stopAt11(Options{})
+		s.storeAs(0, func(map[string]any) {})
+		before := s.splitsRecords()
+		older := membership.New(membership.Options{
+			Client: s.client, Name: "p", Instance: "p/older", Topic: "p.splits", Session: time.Minute, Version: "A", Logger: s.options(totalsFile, Options{}).Logger,
+		})
+		_, err := older.Assignment(0).Acquire(t.Context(), nil)
+		s.must(err)
+
+		s.await(s.start(totalsFile, Options{}), StatusStandby)
+		err = Rewind(t.Context(), s.options(totalsFile, Options{}), time.Time{}, PauseInfo{})
+		if !strings.Contains(fmt.Sprint(err), "worker older of pipeline p runs another release") {
+			t.Errorf("a rewind ends with %v", err)
+		}
+		time.Sleep(time.Minute)
+		if !maps.Equal(s.splitsRecords(), before) {
+			t.Error("the records have changed")
+		}
+
+		s.must(older.Leave(t.Context()))
+		s.addAndExpect(1, 12)
+		s.expectPresentFormat()
 	})
 }

@@ -23,12 +23,13 @@ import (
 
 // lastRecord returns the record of the last epoch.
 func (s *site) lastRecord() (r committed.Record) {
-	eachRecord(s.t, s.cluster, "p.splits", true, func(key, value string, _ bool) {
-		if key == committed.EpochKey {
-			r = committed.Record{}
-			s.must(json.Unmarshal([]byte(value), &r))
-		}
-	})
+	records := s.splitsRecords()
+	if full := records[committed.EpochKey]; full != "" {
+		s.must(json.Unmarshal([]byte(full), &r))
+	}
+	if delta := records[committed.DeltaKey]; delta != "" {
+		s.must(r.ApplyDelta([]byte(delta)))
+	}
 	return r
 }
 
