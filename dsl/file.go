@@ -4,9 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -62,14 +59,6 @@ func splitLines(text []byte) (lines [][]rune) {
 		lines = append(lines, []rune(strings.TrimSuffix(line, "\r")))
 	}
 	return lines
-}
-
-// toUTF8 strips a byte order mark, and converts UTF-16.
-func toUTF8(text []byte) []byte {
-	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
-		return decoded
-	}
-	return text
 }
 
 // pos returns the position of a 1-based line and column.

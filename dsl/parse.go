@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/text/bom"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -56,7 +57,7 @@ func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
 
 func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, error) {
 	catalog = catalog.orDefault()
-	text = toUTF8(text)
+	text = bom.Decode(text)
 	r := &reader{
 		file:    newFile(name, text, catalog),
 		catalog: catalog,

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 // keptRenewals is how many renewed values of a secret stay hidden, besides its first. A message can quote an
@@ -136,7 +137,7 @@ func (s *secretFiles) extend(h redactor, text string) redactor {
 // readSecret returns the text of a file, without a byte order mark and the line ends after it.
 func readSecret(in *renew.Inputs, path string) (string, error) {
 	text, err := in.File(path, maxFileBytes)
-	value := strings.TrimRight(strings.TrimPrefix(string(text), "\uFEFF"), "\r\n")
+	value := strings.TrimRight(string(bom.Trim(text)), "\r\n")
 	switch {
 	case err != nil:
 		return "", err

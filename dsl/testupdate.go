@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/text/bom"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -29,7 +30,7 @@ type ExpectedRows struct {
 
 // UpdateTests applies changes to a pipeline file's text, preserving comments and other formatting.
 func UpdateTests(text []byte, changes []ExpectedRows) ([]byte, error) {
-	if !utf8.Valid(text) || bytes.HasPrefix(text, []byte("\ufeff")) {
+	if !utf8.Valid(text) || bytes.HasPrefix(text, []byte(bom.Mark)) {
 		return nil, fmt.Errorf("only a file in UTF-8 without a byte order mark can be updated")
 	}
 	u := &updater{text: string(text), lines: []int{0}}

@@ -14,6 +14,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/millrace/millrace/internal/text/bom"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -99,7 +100,7 @@ func (b *builder) load(path string, at spec.Pos) *document {
 		b.refused = true
 		return nil
 	}
-	text := toUTF8(used.text)
+	text := bom.Decode(used.text)
 	f := &file{name: path, lines: splitLines(text), usedAt: &at, reading: b.f.reading}
 	doc := &document{path: path, text: text, lines: f.lines, literal: parser.literal}
 	if f.checkText(text) {

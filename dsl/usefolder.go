@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 // Shared returns those of a folder's files that only serve the others, and are no pipelines themselves. A library is a
@@ -22,7 +24,7 @@ func Shared(paths []string, catalog Catalog) (libraries, templates []string) {
 	}
 	given := map[string]map[string]bool{} // by the absolute path of each used file: the variables that a $with sets
 	for _, path := range paths {
-		if text, _ := catalog.ReadFile(path); bytes.Contains(toUTF8(text), []byte(useKey)) {
+		if text, _ := catalog.ReadFile(path); bytes.Contains(bom.Decode(text), []byte(useKey)) {
 			f, _ := outline(path, text, catalog)
 			f.noteUses(given)
 		}
@@ -46,7 +48,7 @@ func Shared(paths []string, catalog Catalog) (libraries, templates []string) {
 
 // outline returns a file's tree without checking it, or nil.
 func outline(path string, text []byte, catalog Catalog) (*file, *tree) {
-	text = toUTF8(text)
+	text = bom.Decode(text)
 	catalog.used = usedFiles{}
 	f := newFile(path, text, catalog)
 	return f, buildTree(f, text)

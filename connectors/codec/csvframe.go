@@ -1,6 +1,10 @@
 package codec
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/millrace/millrace/internal/text/bom"
+)
 
 // csvSyntax defines how a row splits into fields. Framing and decoding share it so that they agree
 // on quotes: a quote opens a field only at its start, and is literal text elsewhere.
@@ -84,10 +88,7 @@ func trimReturns(row []byte) []byte {
 // repeatsHeader reports whether line repeats the header, possibly after a byte order mark, as
 // happens in concatenated files.
 func (d *csvDecoder) repeatsHeader(line []byte) bool {
-	const mark = "\ufeff"
-	extra := len(line) - len(d.names)
-	return (extra == 0 || extra == len(mark)) && len(d.names) > 0 &&
-		bytes.HasSuffix(line, d.names) && (extra == 0 || string(line[:extra]) == mark)
+	return len(d.names) > 0 && (bytes.Equal(line, d.names) || bytes.Equal(bom.Trim(line), d.names))
 }
 
 // noRow reports whether to skip a line: a repeated header, a comment, a blank line (unless the only column is

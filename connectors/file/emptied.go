@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 // emptiedAdvice says how to get what an empty file does not give.
@@ -45,9 +47,6 @@ func isBlank(path string) bool {
 	text := make([]byte, headBytes)
 	n, err := io.ReadFull(io.NewSectionReader(in, 0, headBytes), text)
 	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	text = text[:n]
-	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
-		text = bytes.TrimPrefix(text, []byte(mark))
-	}
+	text = bom.Decode(text[:n])
 	return ended && len(bytes.Trim(text, " \t\r\n\x00")) == 0
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/text/bom"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -177,7 +178,7 @@ func checkHeader(f *os.File, header []byte) error {
 		return fmt.Errorf("read %s: %w", f.Name(), err)
 	}
 	start, _, _ = bytes.Cut(start, []byte{0}) // a power cut can leave zeros
-	plain := func(text []byte) string { return strings.ToLower(headerNoise.Replace(string(text))) }
+	plain := func(text []byte) string { return strings.ToLower(headerNoise.Replace(string(bom.Trim(text)))) }
 	// The file can end within the header, if a copy was interrupted.
 	if strings.HasPrefix(plain(start)+"\n", plain(header)) || bytes.HasPrefix(header, start) {
 		return nil
@@ -187,7 +188,7 @@ func checkHeader(f *os.File, header []byte) error {
 		f.Name(), bytes.TrimSpace(line), bytes.TrimSpace(header))
 }
 
-var headerNoise = strings.NewReplacer("\ufeff", "", `"`, "", "'", "", "\r", "")
+var headerNoise = strings.NewReplacer(`"`, "", "'", "", "\r", "")
 
 // concat returns the first size bytes of a, followed by b.
 func concat(a io.ReaderAt, size int64, b *io.SectionReader) *io.SectionReader {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 const (
@@ -92,7 +94,7 @@ func (r *eventReader) addData(e *event, value []byte) {
 
 // readLine reads up to a CR, a LF or both, and keeps only enough of a long line to show that it is too long.
 func (r *eventReader) readLine() error {
-	limit := max(r.maxData, maxFieldBytes) + len("\ufeffevent: ") + 1
+	limit := max(r.maxData, maxFieldBytes) + len(bom.Mark+"event: ") + 1
 	for r.line = r.line[:0]; ; {
 		if _, err := r.in.Peek(1); err != nil {
 			return err
@@ -112,7 +114,7 @@ func (r *eventReader) readLine() error {
 		}
 	}
 	if !r.begun {
-		r.begun, r.line = true, bytes.TrimPrefix(r.line, []byte("\ufeff"))
+		r.begun, r.line = true, bom.Trim(r.line)
 	}
 	return nil
 }

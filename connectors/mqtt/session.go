@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/relay"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 // idPrefix begins every client ID.
@@ -119,7 +119,7 @@ func (s *session) store(ctx context.Context, batch []packet) error {
 		if s.table && len(p.payload) == 0 {
 			p.payload = nil
 		} else if s.text {
-			p.payload = bytes.TrimPrefix(p.payload, []byte("\ufeff"))
+			p.payload = bom.Trim(p.payload)
 		}
 		s.parts = append(s.parts, connectors.IntakePart{Name: topicPart, Value: p.topic})
 		s.records = append(s.records, connectors.IntakeRecord{Value: p.payload, Parts: s.parts[len(s.parts)-1:], Fault: p.fault})

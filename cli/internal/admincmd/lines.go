@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"github.com/millrace/millrace/internal/text/bom"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -40,7 +38,7 @@ func (l *lines) stop() { close(l.done) }
 
 func (l *lines) read(input io.Reader) {
 	defer close(l.chunks)
-	in := bufio.NewReaderSize(stripBOM(input), 256<<10)
+	in := bufio.NewReaderSize(bom.NewReader(input), 256<<10)
 	var chunk [][]byte
 	size := 0
 	for {
@@ -64,16 +62,6 @@ func (l *lines) read(input io.Reader) {
 			return
 		}
 	}
-}
-
-// stripBOM removes a byte order mark, as written by Windows programs, and converts to UTF-8 if
-// the mark indicates UTF-16.
-func stripBOM(in io.Reader) io.Reader {
-	b := bufio.NewReader(in)
-	if first, _ := b.Peek(1); len(first) == 0 || first[0] < 0xef { // not a BOM: do not block for more bytes
-		return b
-	}
-	return transform.NewReader(b, unicode.BOMOverride(transform.Nop))
 }
 
 // send blocks until the chunk is received. It returns false after stop.

@@ -9,11 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 // pipelineText recognizes a pipeline by its name, by a $use or $with for all of it or, if those are missing, by a sink with an input.
@@ -105,6 +103,6 @@ func isPipelineFile(path string) bool {
 		return true
 	}
 	defer f.Close()
-	text, err := io.ReadAll(transform.NewReader(io.LimitReader(f, 1<<20), unicode.BOMOverride(transform.Nop)))
+	text, err := io.ReadAll(bom.NewReader(io.LimitReader(f, 1<<20)))
 	return err != nil || pipelineText.Match(text)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/net/renew"
+	"github.com/millrace/millrace/internal/text/bom"
 )
 
 const (
@@ -48,7 +49,7 @@ func parse(text []byte) (tokens []string, err error) {
 	case bytes.IndexByte(text, 0) >= 0:
 		return nil, errors.New("the file is UTF-16 or binary; save it as UTF-8")
 	}
-	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, line := range strings.Split(string(bom.Trim(text)), "\n") {
 		token := strings.TrimSpace(line)
 		switch {
 		case token == "" || token[0] == '#':
