@@ -5,7 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"text/tabwriter"
+
+	"github.com/millrace/millrace/internal/text/table"
 )
 
 // classWords gives the word that people read for each class in JSON.
@@ -19,27 +20,27 @@ func (d *description) text() []byte {
 		fmt.Fprintf(&b, ": %s", strings.TrimSpace(d.Description))
 	}
 	b.WriteString("\n\n")
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "  class\t%s\n", classWords[d.Class])
-	fmt.Fprintf(w, "  guarantee\t%s%s\n", d.Guarantee, d.conditions())
-	fmt.Fprintf(w, "  bounded\t%s\n", map[bool]string{true: "yes", false: "no"}[d.Bounded])
+	var list properties
+	list.add("class", classWords[d.Class])
+	list.add("guarantee", d.Guarantee+d.conditions())
+	list.add("bounded", map[bool]string{true: "yes", false: "no"}[d.Bounded])
 	if d.Zone != "UTC" {
-		fmt.Fprintf(w, "  time zone\t%s\n", d.Zone)
+		list.add("time zone", d.Zone)
 	}
-	fmt.Fprintf(w, "  state partitions\t%d\n", d.Options.StatePartitions)
-	fmt.Fprintf(w, "  epoch\tat most %s or %s\n", d.Options.EpochMax, bytesText(d.Options.UncommittedMaxBytes))
+	list.add("state partitions", fmt.Sprint(d.Options.StatePartitions))
+	list.add("epoch", fmt.Sprintf("at most %s or %s", d.Options.EpochMax, bytesText(d.Options.UncommittedMaxBytes)))
 	checkpoint := d.Options.Checkpoint
 	if d.Options.CheckpointUnset {
 		checkpoint += "; less often for large state"
 	}
-	fmt.Fprintf(w, "  checkpoint\tevery %s\n", checkpoint)
+	list.add("checkpoint", "every "+checkpoint)
 	stateMemory := bytesText(d.Options.StateMemoryBytes)
 	if d.Options.StateMemoryUnset {
 		stateMemory = "a third of the worker's memory, or --state-memory; " + stateMemory + " if embedded"
 	}
-	fmt.Fprintf(w, "  state memory\t%s\n", stateMemory)
-	fmt.Fprintf(w, "  max skew\t%s\n", d.Options.MaxSkew)
-	w.Flush()
+	list.add("state memory", stateMemory)
+	list.add("max skew", d.Options.MaxSkew)
+	b.WriteString(table.Left(list))
 	if d.Workers != nil {
 		d.Workers.text(&b)
 	}
@@ -47,6 +48,16 @@ func (d *description) text() []byte {
 		n.text(&b)
 	}
 	return b.Bytes()
+}
+
+// properties is an indented table of names and values.
+type properties [][]string
+
+// add appends a property, unless its value is empty.
+func (p *properties) add(name, value string) {
+	if value != "" {
+		*p = append(*p, []string{"  " + name, value})
+	}
 }
 
 // conditions points to the nodes whose guarantee has a condition.
@@ -66,12 +77,8 @@ func (d *description) conditions() string {
 // text lays out one node, omitting empty properties.
 func (n *nodeDescription) text(b *bytes.Buffer) {
 	fmt.Fprintf(b, "\n%s %s: %s\n", n.Kind, n.Name, n.Verb)
-	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	line := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(w, "  %s\t%s\n", name, value)
-		}
-	}
+	var list properties
+	line := list.add
 	line("about", strings.Join(strings.Fields(n.Description), " "))
 	line("part of", n.PartOf)
 	line("sql", n.SQL)
@@ -109,7 +116,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	for _, e := range n.Expressions {
 		line("in "+e.Mode, strings.Join(strings.Fields(e.Text), " "))
 	}
-	w.Flush()
+	b.WriteString(table.Left(list))
 }
 
 func columnsText(columns []columnDescription) string {

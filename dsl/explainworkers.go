@@ -5,7 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"text/tabwriter"
+
+	"github.com/millrace/millrace/internal/text/table"
 )
 
 // workersDescription describes how workers share a pipeline that sets options.workers.
@@ -59,19 +60,17 @@ func (d *workersDescription) text(b *bytes.Buffer) {
 		return
 	}
 	fmt.Fprintf(b, "\nworkers: up to %d share the pipeline, and others stand by\n", d.AtMost)
-	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	var list properties
 	for _, h := range d.Hops {
-		fmt.Fprintf(w, "  shuffle\t%s\n", h)
+		list.add("shuffle", h.String())
 	}
-	if d.ShardZero != nil {
-		fmt.Fprintf(w, "  only in shard 0\t%s\n", strings.Join(d.ShardZero, ", "))
-	}
+	list.add("only in shard 0", strings.Join(d.ShardZero, ", "))
 	if d.LatencyEpochs == 1 {
-		fmt.Fprintf(w, "  latency\t1 epoch: no row changes shards\n")
+		list.add("latency", "1 epoch: no row changes shards")
 	} else {
-		fmt.Fprintf(w, "  latency\tup to %d epochs: one, and one more for each consecutive shuffle\n", d.LatencyEpochs)
+		list.add("latency", fmt.Sprintf("up to %d epochs: one, and one more for each consecutive shuffle", d.LatencyEpochs))
 	}
-	w.Flush()
+	b.WriteString(table.Left(list))
 }
 
 func (h hopDescription) String() string {

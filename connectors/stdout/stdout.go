@@ -35,7 +35,7 @@ var verbSpec = &connectors.SinkSpec{
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	prefix := in.Config.Get("prefix").Text
-	newPrinter := func(connectors.Env) (printer, error) { return newTable(in.Schema, newOrder(in)), nil }
+	newPrinter := func(connectors.Env) (printer, error) { return newAligned(in.Schema, newOrder(in)), nil }
 	if in.Format.Name != "" {
 		f, ok := codec.Lookup(in.Format.Name)
 		if !ok {

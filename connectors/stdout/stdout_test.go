@@ -74,7 +74,7 @@ func TestHeadingIsEscaped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := newTable(schema, order{})
+	table := newAligned(schema, order{})
 	table.rows = []tableRow{{cells: []string{"1"}}}
 	if lines, _ := table.take(); strings.Join(lines, "|") != `a\n\x1b|      1` {
 		t.Errorf("printed %q", lines)
@@ -120,6 +120,7 @@ func TestTable(t *testing.T) {
 	show("a", "")
 	show("b")
 	show("much longer", "esc\x1b[2J")
+	show("東京都") // it stood three columns off, since a rune was counted as one column
 	const want = `ad  spend  at
 a     0.5  2026-01-01T00:00:00.5Z
 -     1.5  2026-01-01T00:00:00.5Z
@@ -127,6 +128,7 @@ b     0.5  2026-01-01T00:00:00.5Z
 ad           spend  at
 much longer    0.5  2026-01-01T00:00:00.5Z
 esc\x1b[2J     1.5  2026-01-01T00:00:00.5Z
+東京都         0.5  2026-01-01T00:00:00.5Z
 `
 	if out.String() != want {
 		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)

@@ -14,15 +14,16 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/text/table"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// table prints aligned columns. Widths only grow, so most lines stay aligned across epochs. It
+// aligned prints a table. Widths only grow, so most lines stay aligned across epochs. It
 // repeats the heading when a column widens, and every headEvery lines.
-type table struct {
+type aligned struct {
 	schema *columnar.Schema
 	names  []string // escaped, since they can come from a file's header
-	widths []int
+	layout *table.Layout
 	order  order
 	rows   []tableRow
 	headed int // lines since the heading; -1 before the first
@@ -39,16 +40,20 @@ const headEvery = 500
 // maxCell limits a cell's width; longer values end in an ellipsis.
 const maxCell = 80
 
-func newTable(s *columnar.Schema, o order) *table {
-	t := &table{schema: s, order: o, widths: make([]int, len(s.Columns)), headed: -1}
-	for i, c := range s.Columns {
+func newAligned(s *columnar.Schema, o order) *aligned {
+	t := &aligned{schema: s, order: o, headed: -1}
+	var numeric []bool
+	for _, c := range s.Columns {
 		t.names = append(t.names, escape(c.Name))
-		t.widths[i] = utf8.RuneCountInString(t.names[i])
+		k := c.Type.Kind
+		numeric = append(numeric, k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal)
 	}
+	t.layout = table.New(numeric)
+	t.layout.Fit(t.names)
 	return t
 }
 
-func (t *table) row(b *columnar.Batch, row int32) error {
+func (t *aligned) row(b *columnar.Batch, row int32) error {
 	cells := make([]string, len(b.Cols))
 	for i, c := range b.Cols {
 		if t := t.schema.Columns[i].Type; t.Kind == columnar.List && !c.IsNull(int(row)) {
@@ -65,51 +70,28 @@ func (t *table) row(b *columnar.Batch, row int32) error {
 	return nil
 }
 
-func (t *table) drop() { t.rows = nil }
+func (t *aligned) drop() { t.rows = nil }
 
-func (t *table) take() (out []string, headings []int) {
+func (t *aligned) take() (out []string, headings []int) {
 	if len(t.rows) == 0 {
 		return nil, nil
 	}
 	slices.SortStableFunc(t.rows, func(a, b tableRow) int { return compareKeys(a.key, b.key) })
 	grew := false
 	for _, row := range t.rows {
-		for i, c := range row.cells {
-			if n := utf8.RuneCountInString(c); n > t.widths[i] {
-				t.widths[i], grew = n, true
-			}
-		}
+		grew = t.layout.Fit(row.cells) < len(t.names) || grew
 	}
 	for _, row := range t.rows {
 		if t.headed < 0 || grew || t.headed >= headEvery {
 			headings = append(headings, len(out))
-			out = append(out, t.line(t.names))
+			out = append(out, t.layout.Line(t.names))
 			t.headed, grew = 0, false
 		}
-		out = append(out, t.line(row.cells))
+		out = append(out, t.layout.Line(row.cells))
 		t.headed++
 	}
 	t.rows = nil
 	return out, headings
-}
-
-func (t *table) line(cells []string) string {
-	var b strings.Builder
-	for i, c := range cells {
-		if i > 0 {
-			b.WriteString("  ")
-		}
-		pad := strings.Repeat(" ", t.widths[i]-utf8.RuneCountInString(c))
-		switch k := t.schema.Columns[i].Type.Kind; {
-		case k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal:
-			b.WriteString(pad + c)
-		case i == len(cells)-1:
-			b.WriteString(c)
-		default:
-			b.WriteString(c + pad)
-		}
-	}
-	return b.String()
 }
 
 // cell formats a value for display. It escapes control characters to protect the terminal.

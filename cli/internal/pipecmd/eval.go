@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/internal/program/onstart"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/table"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -98,7 +99,7 @@ func underlined(text string, from, end int) string {
 	line, _, _ := strings.Cut(string(runes[begin:]), "\n")
 	before := term.Printable(string(runes[begin:from]))
 	marked := min(end-from, utf8.RuneCountInString(line)-(from-begin))
-	return "  " + term.Printable(line) + "\n  " + strings.Repeat(" ", term.DisplayWidth(before)) + strings.Repeat("^", max(1, term.DisplayWidth(term.Printable(string(runes[from:from+marked])))))
+	return "  " + term.Printable(line) + "\n  " + strings.Repeat(" ", table.Width(before)) + strings.Repeat("^", max(1, table.Width(term.Printable(string(runes[from:from+marked])))))
 }
 
 // underlineRowError underlines the part of the expression on which a row failed.
@@ -179,7 +180,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 	}
 	fmt.Fprintf(out, "%s %s\ntype    %s\n\n", "row    ", term.Printable(schema.String()), resultType(p))
 	ev := p.New()
-	table := [][]string{append(append([]string{"ROW"}, p.Columns()...), "RESULT")}
+	rows := [][]string{append(append([]string{"ROW"}, p.Columns()...), "RESULT")}
 	n := 0
 	var failed error
 	_, err = source.Read(ctx, o.zone, func(_ connectors.Split, r *connectors.Read) bool {
@@ -193,7 +194,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 		showUndecoded := func(before int64) {
 			for ; len(undecoded) > 0 && undecoded[0].Offset < before; undecoded = undecoded[1:] {
 				cause := fmt.Sprintf("cannot decode line %d: %v", undecoded[0].Offset, undecoded[0].Err)
-				table = append(table, append(make([]string, len(p.Columns())+1), cause))
+				rows = append(rows, append(make([]string, len(p.Columns())+1), cause))
 			}
 		}
 		for i := range b.Rows {
@@ -209,7 +210,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 			} else {
 				cells = append(cells, resultText(p, values, i))
 			}
-			table = append(table, cells)
+			rows = append(rows, cells)
 			if n == o.count {
 				return false
 			}
@@ -217,7 +218,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 		showUndecoded(math.MaxInt64)
 		return true
 	})
-	return errors.Join(err, failed, term.PrintTable(out, table))
+	return errors.Join(err, failed, term.PrintTable(out, rows))
 }
 
 // resultType returns the type of an expression as a schema writes it.

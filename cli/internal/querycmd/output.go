@@ -115,9 +115,9 @@ func (cmd *command) writer(w io.Writer, zone *time.Location) ask.Writer {
 	case cmd.format != "text":
 		return ask.NewWriter(w, cmd.format, false, ask.Warnings(cmd.note))
 	case cmd.out == "" && cmd.term.OutHeight() > 0:
-		return &screen{table{to: w, zone: zone}, cmd.term}
+		return &screen{aligned{to: w, zone: zone}, cmd.term}
 	}
-	return &table{to: w, zone: zone}
+	return &aligned{to: w, zone: zone}
 }
 
 // withOutput calls write with standard output or --out. A file appears only once it is complete, unless the query follows.

@@ -10,35 +10,37 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/text/style"
+	"github.com/millrace/millrace/internal/text/table"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // pageRows is how many rows are aligned together.
 const pageRows = 10_000
 
-// table is an ask.Writer of aligned text. It repeats the heading only when a column has to widen.
-type table struct {
+// aligned is an ask.Writer of a table. It repeats the heading only when a column has to widen.
+type aligned struct {
 	to      io.Writer
 	zone    *time.Location // of timestamps
 	columns []columnar.Column
 	heading []string
-	numeric []bool
-	widths  []int
+	layout  *table.Layout
 	rows    [][]string
 	printed bool
 }
 
-func (t *table) Begin(schema *columnar.Schema) error {
-	*t = table{to: t.to, zone: t.zone, columns: schema.Columns, widths: make([]int, len(schema.Columns))}
+func (t *aligned) Begin(schema *columnar.Schema) error {
+	*t = aligned{to: t.to, zone: t.zone, columns: schema.Columns}
+	var numeric []bool
 	for _, c := range schema.Columns {
 		k := c.Type.Kind
 		t.heading = append(t.heading, term.Printable(c.Name))
-		t.numeric = append(t.numeric, k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal)
+		numeric = append(numeric, k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal)
 	}
+	t.layout = table.New(numeric)
 	return nil
 }
 
-func (t *table) Write(b *columnar.Batch) error {
+func (t *aligned) Write(b *columnar.Batch) error {
 	for row := range b.Selected() {
 		cells := make([]string, len(t.columns))
 		for i, c := range t.columns {
@@ -78,7 +80,7 @@ func inZone(text string, zone *time.Location) string {
 	return at.Format(seconds) + strings.TrimSuffix(text[len(seconds):], "Z") + at.Format("Z07:00")
 }
 
-func (t *table) Flush() error {
+func (t *aligned) Flush() error {
 	if len(t.rows) == 0 {
 		return nil
 	}
@@ -86,13 +88,13 @@ func (t *table) Flush() error {
 }
 
 // Holds reports whether Discard still works after so many more rows.
-func (t *table) Holds(rows int) bool { return len(t.rows)+rows < pageRows }
+func (t *aligned) Holds(rows int) bool { return len(t.rows)+rows < pageRows }
 
-func (t *table) Discard() bool { return !t.printed }
+func (t *aligned) Discard() bool { return !t.printed }
 
-func (t *table) End() error { return t.print() }
+func (t *aligned) End() error { return t.print() }
 
-func (t *table) print() error {
+func (t *aligned) print() error {
 	lines, widened := t.take()
 	if widened || !t.printed {
 		if err := style.Fprint(t.to, style.Bold(lines[0]), "\n"); err != nil {
@@ -105,25 +107,19 @@ func (t *table) print() error {
 }
 
 // take removes the waiting rows, and returns their lines below the heading.
-func (t *table) take() (lines []string, widened bool) {
+func (t *aligned) take() (lines []string, widened bool) {
 	rows := append([][]string{t.heading}, t.rows...)
 	t.rows = nil
+	widened = t.layout.Fit(rows...) < len(t.heading)-1 // the last column moves no other
 	for _, row := range rows {
-		for i, text := range row {
-			if n := term.DisplayWidth(text); n > t.widths[i] {
-				t.widths[i], widened = n, widened || i < len(row)-1
-			}
-		}
-	}
-	for _, row := range rows {
-		lines = append(lines, term.AlignRow(row, t.widths, t.numeric))
+		lines = append(lines, t.layout.Line(row))
 	}
 	return lines, widened
 }
 
 // screen is a table on a terminal, and an ask.Screen.
 type screen struct {
-	table
+	aligned
 	term *term.Terminal
 }
 

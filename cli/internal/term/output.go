@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/internal/text/style"
+	"github.com/millrace/millrace/internal/text/table"
 )
 
 // OutputFlag adds -o text|json.
@@ -31,36 +32,14 @@ func PrintJSON(w io.Writer, v any) error {
 // Cells may hold any bytes: see Printable.
 func PrintTable(w io.Writer, rows [][]string) error {
 	rows = printableRows(rows)
-	widths := make([]int, len(rows[0]))
 	right := slices.Repeat([]bool{len(rows) > 1}, len(rows[0]))
-	for r, row := range rows {
+	for _, row := range rows[1:] {
 		for i, cell := range row {
-			widths[i] = max(widths[i], DisplayWidth(cell))
-			if r > 0 && !isNumber(cell) {
-				right[i] = false
-			}
+			right[i] = right[i] && isNumber(cell)
 		}
 	}
-	var b strings.Builder
-	for _, row := range rows {
-		b.WriteString(AlignRow(row, widths, right))
-		b.WriteByte('\n')
-	}
-	head, body, _ := strings.Cut(b.String(), "\n")
+	head, body, _ := strings.Cut(table.New(right).Text(rows), "\n")
 	return style.Fprint(w, style.Bold(head), "\n", body)
-}
-
-// AlignRow returns one line of a table whose columns have the given widths. right marks the right-aligned ones.
-func AlignRow(cells []string, widths []int, right []bool) string {
-	var line strings.Builder
-	for i, text := range cells {
-		pad := strings.Repeat(" ", widths[i]-DisplayWidth(text))
-		if right[i] {
-			text, pad = pad, text
-		}
-		line.WriteString(text + pad + "  ")
-	}
-	return strings.TrimRight(line.String(), " ")
 }
 
 // WrapLastColumn wraps the last column so that the table fits in width. Width 0 disables wrapping.
@@ -70,7 +49,7 @@ func WrapLastColumn(rows [][]string, width int) [][]string {
 	for i := range last {
 		widest := 0
 		for _, row := range rows {
-			widest = max(widest, DisplayWidth(row[i]))
+			widest = max(widest, table.Width(row[i]))
 		}
 		available -= widest + 2
 	}
@@ -99,7 +78,7 @@ func WrapText(text string, width int) []string {
 	var lines []string
 	line, at := "", 0
 	for _, word := range strings.Fields(text) {
-		n := DisplayWidth(word)
+		n := table.Width(word)
 		switch {
 		case line == "":
 			line, at = word, n

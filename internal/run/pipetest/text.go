@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
+	"github.com/millrace/millrace/internal/text/table"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -40,10 +40,11 @@ func (r *Report) String() string {
 func (c *Check) table(to *strings.Builder) {
 	columns := c.columns()
 	want, got := texts(c.Expected.Batch), texts(c.Came)
-	var table strings.Builder
-	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	var rows [][]string
 	line := func(mark string, cells []string, what string) {
-		fmt.Fprintf(w, "  %s %s\t%s\n", mark, strings.Join(cells, "\t"), what)
+		row := append(cells, what)
+		row[0] = "  " + mark + " " + row[0]
+		rows = append(rows, row)
 	}
 	var names []string
 	for _, col := range columns {
@@ -81,10 +82,7 @@ func (c *Check) table(to *strings.Builder) {
 		}
 		line(mark, cells, what)
 	}
-	w.Flush()
-	for line := range strings.Lines(table.String()) {
-		to.WriteString(strings.TrimRight(line, " \n") + "\n")
-	}
+	to.WriteString(table.Left(rows))
 }
 
 // columns returns the columns that any expected row names, or all if none does.
