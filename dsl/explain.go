@@ -378,16 +378,3 @@ func orWord(d time.Duration, word string) string {
 	}
 	return spec.DurationText(d)
 }
-
-// bytesText formats n in the largest unit that divides it.
-func bytesText(n int64) string {
-	for _, u := range []struct {
-		size int64
-		name string
-	}{{1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}} {
-		if n >= u.size && n%u.size == 0 {
-			return fmt.Sprintf("%d %s", n/u.size, u.name)
-		}
-	}
-	return fmt.Sprintf("%d B", n)
-}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/internal/text/table"
 )
 
@@ -28,13 +29,13 @@ func (d *description) text() []byte {
 		list.add("time zone", d.Zone)
 	}
 	list.add("state partitions", fmt.Sprint(d.Options.StatePartitions))
-	list.add("epoch", fmt.Sprintf("at most %s or %s", d.Options.EpochMax, bytesText(d.Options.UncommittedMaxBytes)))
+	list.add("epoch", fmt.Sprintf("at most %s or %s", d.Options.EpochMax, bytesize.Format(d.Options.UncommittedMaxBytes)))
 	checkpoint := d.Options.Checkpoint
 	if d.Options.CheckpointUnset {
 		checkpoint += "; less often for large state"
 	}
 	list.add("checkpoint", "every "+checkpoint)
-	stateMemory := bytesText(d.Options.StateMemoryBytes)
+	stateMemory := bytesize.Format(d.Options.StateMemoryBytes)
 	if d.Options.StateMemoryUnset {
 		stateMemory = "a third of the worker's memory, or --state-memory; " + stateMemory + " if embedded"
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/internal/storage/spill"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -46,7 +47,7 @@ func (s *sorter) drain(emit func(*columnar.Batch) error) error {
 
 func (s *sorter) explain(err error) error {
 	if errors.Is(err, spill.ErrTooLarge) {
-		return question.Errorf(question.OverLimit, "sorting needs more than the limit of %d MiB of temporary files; select fewer columns, set limit, or use millrace query", s.maxSize>>20)
+		return question.Errorf(question.OverLimit, "sorting needs more than the limit of %s of temporary files; select fewer columns, set limit, or use millrace query", bytesize.Format(s.maxSize))
 	}
 	return err
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 var (
@@ -34,14 +36,7 @@ func Parse(text string) (int64, error) {
 	return int64(n * float64(unit)), nil
 }
 
-// Format formats a size for people: 512 B, 1.2 GiB.
+// Format rounds a size for people: 512 B, 1.2 GiB, 64 MiB. A size that a user is to set must be printed exactly instead.
 func Format(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	size, unit := float64(n)/1024, 0
-	for ; size >= 1024; unit++ {
-		size /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
+	return strings.Replace(humanize.IBytes(uint64(max(n, 0))), ".0 ", " ", 1)
 }

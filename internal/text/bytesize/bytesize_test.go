@@ -16,3 +16,14 @@ func TestParseSize(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatRoundsToASizeThatParses(t *testing.T) {
+	for n, want := range map[int64]string{
+		-1: "0 B", 0: "0 B", 1023: "1023 B", 1 << 10: "1 KiB", 1 << 20: "1 MiB", 64 << 20: "64 MiB", 100e6: "95 MiB", 1 << 30: "1 GiB", 3 << 29: "1.5 GiB", 1 << 40: "1 TiB",
+	} {
+		got := Format(n)
+		if _, err := Parse(got); err != nil || got != want {
+			t.Errorf("%d is printed as %q (%v), not %q", n, got, err, want)
+		}
+	}
+}

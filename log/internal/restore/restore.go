@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/internal/kafka/topicname"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
@@ -222,7 +223,7 @@ func (p *Plan) showProgress(ctx context.Context) (stop func()) {
 	var showing sync.WaitGroup
 	showing.Go(func() {
 		for wait.For(ctx, progressInterval) == nil {
-			p.o.Progress(fmt.Sprintf("downloaded %d of up to %d MiB", p.copied.Load()>>20, p.Bytes>>20))
+			p.o.Progress(fmt.Sprintf("downloaded %s of up to %s", bytesize.Format(p.copied.Load()), bytesize.Format(p.Bytes)))
 		}
 	})
 	return func() {

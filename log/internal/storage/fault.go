@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/storage/errno"
+	"github.com/millrace/millrace/internal/text/bytesize"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -187,8 +188,8 @@ func (m *spaceMonitor) reportFull(cause error) {
 // is larger than the reserve.
 func (m *spaceMonitor) fullDiskAdvice() string {
 	if s, err := m.d.Space(); err == nil && s.Total >= 0 && uint64(s.Total) < m.resumeThreshold() {
-		return fmt.Sprintf("the volume is too small: it has %d MiB, and the node keeps %d MiB free for itself, so clients cannot write. Use a larger volume",
-			s.Total>>20, m.d.o.MinFreeBytes>>20)
+		return fmt.Sprintf("the volume is too small: it has %s, and the node keeps %s free for itself, so clients cannot write. Use a larger volume",
+			bytesize.Format(s.Total), bytesize.Format(int64(m.d.o.MinFreeBytes)))
 	}
 	return "the disk is full: writes are refused until there is room. Delete topics or records, lower the retention, or enlarge the volume; the node resumes automatically"
 }

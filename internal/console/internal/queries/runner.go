@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/console/internal/slots"
 	"github.com/millrace/millrace/internal/query/ask"
 	"github.com/millrace/millrace/internal/query/held"
+	"github.com/millrace/millrace/internal/text/bytesize"
 )
 
 var (
@@ -93,7 +94,7 @@ func (r *Runner) answer(ctx context.Context, q *query) (*Download, error) {
 	})
 	if unsent > r.Limits.UnsentBytes {
 		d.Close()
-		return nil, busy("the limit of %d MiB for answers that are being downloaded is reached; try again", r.Limits.UnsentBytes>>20)
+		return nil, busy("the limit of %s for answers that are being downloaded is reached; try again", bytesize.Format(r.Limits.UnsentBytes))
 	}
 	return d, nil
 }
