@@ -125,7 +125,9 @@ func TestQueryAnswersTheSameWhereverOddRowsLie(t *testing.T) {
 		{"a.csv", "at,n", "2026-01-01,1", "May Total,#", 1, "--compute s: sum(n) --input-option totals=true", "s;19000"},
 		{"a.csv", "k,n", "a,1", "Total,#", 1, "--compute n: count() --input-option totals=false", "n;19001"},
 		{"a.csv", "k,n", "a,1", "Total Wine,1", 1, "--compute s: sum(n)", "s;19001"},
-		{"a.csv", "k,n", "a,1", "\xe9,1", 1, "--by k", "k,count;a,19000;é,1"},
+		{"a.csv", "k,n", "a,1", "\xe9,1", 1, "--by k --input-option encoding=windows-1252", "k,count;a,19000;é,1"},
+		{"a.csv", "k,n", "a,1", "\xe9,1", 1, "--by k --skip-errors", "k,count;a,19000"},
+		{"a.csv", "k,n", "a,1", "\xe9,1", 1, "--compute s: sum(n)", "s;19001"},
 		{"a.csv", "k,n", "a,1", "East Total,#", 1, "--compute s: sum(n) --input-option totals=true", "s;19000"},
 		{"a.csv", "k,n", "a,1", "ИТОГО,#", 1, "--compute s: sum(n) --input-option totals=true", "s;19000"},
 		{"a.csv", "k,n", "a,1", "合計,#", 1, "--compute s: sum(n) --input-option totals=true", "s;19000"},
@@ -405,22 +407,6 @@ func countedRows(o outcome) map[string]int {
 		rows[string(text)]++
 	}
 	return rows
-}
-
-// A stray byte in the sample garbled the letters of all other rows.
-func TestQueryTakesTheEncodingOfMostLines(t *testing.T) {
-	t.Parallel()
-	const legacy, unicode = "\xe9,1\n", "é,1\n"
-	plain := strings.Repeat("a,1\n", 17_000)
-	for _, c := range []struct{ rare, usual, note string }{{legacy, unicode, "rows skipped: 1"}, {unicode, legacy, "windows-1252"}} {
-		usual := strings.Repeat(c.usual, 3)
-		for _, rows := range []string{c.rare + plain + usual, usual + plain + c.rare, plain + c.rare + plain + usual} {
-			query(t, file(t, "a.csv", "k,n\n"+rows), `--where k == "é" --by k --skip-errors`).wantAnswer(t, "k,count;é,3", c.note)
-		}
-	}
-	mixed := file(t, "a.csv", "k,n\n"+unicode+unicode+legacy)
-	query(t, mixed, "--by k").want(t, 1, "encoding=windows-1252")
-	query(t, mixed, "--by k --input-option encoding=windows-1252").want(t, 0)
 }
 
 func TestQueryNamesTheValueThatIsNoNumber(t *testing.T) {

@@ -114,10 +114,9 @@ func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, erro
 	if !whole && textform.Undecided(head) {
 		return false, nil
 	}
-	if err := textform.CheckText(head); err != nil {
+	if in.form, in.formKnown, err = textform.Of(head, whole, declared); err != nil {
 		return false, err
 	}
-	in.form, in.formKnown = textform.Of(head, whole, declared)
 	in.head = append([]byte(nil), head[:min(len(head), headBytes)]...)
 	return in.formKnown, nil
 }

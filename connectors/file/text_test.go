@@ -86,9 +86,10 @@ func TestText(t *testing.T) {
 		{"CR LF", strings.ReplaceAll(text, "\n", "\r\n"), "", want},
 		{"CR alone", strings.ReplaceAll(text, "\n", "\r"), "", want},
 		{"UTF-16, little end first", le, "", want},
-		{"UTF-16, big end first, no mark", be, "", want},
+		{"zeros after a power cut", "a\n\x00\x00\x00\nb", "", []string{"1 a", "2 \x00\x00\x00", "3 b", "end: EOF"}},
 		{"UTF-16, CR alone", strings.ReplaceAll(le, "\n\x00", "\r\x00"), "", want},
 		{"UTF-16, named", be, "utf-16be", want},
+		{"UTF-16, little end first, named", le[2:], "utf-16le", want},
 		{"a mark and another name", le, "windows-1252", want},
 		{"Windows-1252", western, "windows-1252", []string{"1 günstig", "2 ", "3 zwei €", "end: EOF"}},
 		{"Latin-1 is that", western, "latin1", []string{"1 günstig", "2 ", "3 zwei €", "end: EOF"}},
@@ -162,6 +163,8 @@ func TestForeignFiles(t *testing.T) {
 		{"PAR1\x15\x04", "is a Parquet file"},
 		{"\xfd7zXZ\x00\x00", "is compressed with xz, not text: unpack it: xz -dk FILE"},
 		{"\xff\xfe\x00\x00a\x00\x00\x00", "is text in UTF-32"},
+		{"a\x00\n\x00", "like UTF-16 without a byte order mark; name its encoding at the source, as in encoding: utf-16le"},
+		{zipped("\x00a\x00\n"), "encoding: utf-16be"},
 		{zipped(strings.Repeat("\x00", 257) + "ustar\x0000"), "is a tar archive"},
 	} {
 		put(t, dir, "f", test.content)

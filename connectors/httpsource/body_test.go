@@ -59,6 +59,7 @@ func TestRefusalsNameTheFault(t *testing.T) {
 		{"json", strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "levels"},
 		{"json", gzipped("{}"), "compressed with gzip"},
 		{"csv", `{"id":"a","n1":1}`, "it is JSON, but the source's format is csv"},
+		{"csv", "n\x00\n\x001\x00", "without a byte order mark; it must be UTF-8, or begin with that mark"},
 		{"csv", "PK\x03\x04", "zip archive"},
 	} {
 		_, url := listen(t, "", "format: "+c.format+", "+numbers)

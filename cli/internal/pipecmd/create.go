@@ -24,6 +24,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/scaffold"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/text/glob"
@@ -235,6 +236,9 @@ func guessFile(ctx context.Context, path string) (*infer.Source, error) {
 		}
 		if err == nil {
 			source, err = infer.File(ctx, written)
+			err = diagnosis.WithEncodingAdvice(err, func(name string) string {
+				return "name the encoding, as in: millrace query " + shell.Quote(path) + " --input-option encoding=" + name + " --as-pipeline"
+			})
 		}
 	}
 	if err != nil && ctx.Err() == nil {

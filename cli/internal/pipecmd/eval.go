@@ -16,11 +16,13 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/expr"
 	"github.com/millrace/millrace/internal/program/addition"
 	"github.com/millrace/millrace/internal/program/onstart"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/text/calendar"
+	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/internal/text/table"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -166,9 +168,12 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 	if err := checkSampleFile(path, "eval"); err != nil {
 		return err
 	}
+	convert := func(name string) string {
+		return "convert the file, as in: iconv -f " + name + " -t UTF-8 " + shell.Quote(path)
+	}
 	source, err := infer.LiteralFile(ctx, path)
 	if err != nil {
-		return err
+		return diagnosis.WithEncodingAdvice(err, convert)
 	}
 	schema, err := source.Schema()
 	if err != nil {
@@ -193,7 +198,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 		undecoded := r.Errors
 		showUndecoded := func(before int64) {
 			for ; len(undecoded) > 0 && undecoded[0].Offset < before; undecoded = undecoded[1:] {
-				cause := fmt.Sprintf("cannot decode line %d: %v", undecoded[0].Offset, undecoded[0].Err)
+				cause := fmt.Sprintf("cannot decode line %d: %v", undecoded[0].Offset, diagnosis.WithEncodingAdvice(undecoded[0].Err, convert))
 				rows = append(rows, append(make([]string, len(p.Columns())+1), cause))
 			}
 		}

@@ -85,10 +85,9 @@ func (t *text) detect(r *bufio.Reader, s *source) (form textform.Form, err error
 	if err != nil && err != io.EOF {
 		return form, err
 	}
-	if err := textform.CheckText(head); err != nil {
+	if form, _, err = textform.Of(head, true, s.encoding); err != nil {
 		return form, fmt.Errorf("it %w", err)
 	}
-	form, _ = textform.Of(head, true, s.encoding)
 	_, err = r.Discard(form.Mark)
 	t.from, t.onlyCR = r, form.OnlyCR
 	if form.Decoder != nil {

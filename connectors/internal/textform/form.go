@@ -1,8 +1,9 @@
-// Package textform detects how a file holds its text: compression, encoding and line endings.
+// Package textform detects how a file holds its text: compression, byte order mark and line endings. It never guesses an encoding.
 package textform
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -55,7 +56,11 @@ const LineSearch = 64 << 10
 
 // Of detects the form of text that starts with head. whole means that head is all of it.
 // declared, if not nil, applies if there is no byte order mark. ok is false if head is too short.
-func Of(head []byte, whole bool, declared encoding.Encoding) (f Form, ok bool) {
+// An error continues a sentence about the text, such as "is a PDF document".
+func Of(head []byte, whole bool, declared encoding.Encoding) (f Form, ok bool, err error) {
+	if err := checkText(head); err != nil {
+		return Form{}, false, err
+	}
 	used := declared
 	for _, m := range marks {
 		if bytes.HasPrefix(head, []byte(m.bytes)) {
@@ -63,15 +68,17 @@ func Of(head []byte, whole bool, declared encoding.Encoding) (f Form, ok bool) {
 			break
 		}
 		if !whole && strings.HasPrefix(m.bytes, string(head)) {
-			return Form{}, false
+			return Form{}, false, nil
 		}
 	}
 	text := head[f.Mark:]
 	if used == nil && f.Mark == 0 {
-		if bytes.IndexByte(text, 0) >= 0 && len(text) < 4 && !whole {
-			return Form{}, false
+		if bytes.IndexByte(text, 0) >= 0 && len(text) < minZeroCheck && !whole {
+			return Form{}, false, nil
 		}
-		used = unmarkedUTF16(text)
+		if err := checkZeros(text); err != nil {
+			return Form{}, false, err
+		}
 	}
 	if used != nil {
 		f.Decoder = used.NewDecoder()
@@ -79,31 +86,31 @@ func Of(head []byte, whole bool, declared encoding.Encoding) (f Form, ok bool) {
 	}
 	if bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') >= 0 {
 		if !whole && len(head) < LineSearch {
-			return Form{}, false
+			return Form{}, false, nil
 		}
 		f.OnlyCR = true
 		if f.Decoder == nil {
 			f.Decoder = transform.Nop // only the decoding path replaces CR
 		}
 	}
-	return f, true
+	return f, true, nil
 }
 
 // Decode returns a whole text as UTF-8 without a byte order mark, and with LF for line ends of CR alone.
-// The result can alias text. An error continues a sentence about the text, like that of CheckText.
+// The result can alias text. An error continues a sentence about the text, like that of Of.
 func Decode(text []byte) ([]byte, error) {
 	head := text[:min(len(text), LineSearch)]
 	if c := CompressionOf(head); c != nil {
 		return nil, fmt.Errorf("is compressed with %s, not text", c.Name)
 	}
-	if err := CheckText(head); err != nil {
-		return nil, err
+	f, _, err := Of(head, true, nil)
+	if err != nil {
+		return nil, diagnosis.WithEncodingAdvice(err, func(string) string { return "it must be UTF-8, or begin with that mark" })
 	}
-	f, _ := Of(head, true, nil)
 	if f.Decoder == nil {
 		return text[f.Mark:], nil
 	}
-	text, _, err := transform.Bytes(f.Decoder, text[f.Mark:])
+	text, _, err = transform.Bytes(f.Decoder, text[f.Mark:])
 	if err != nil {
 		return nil, fmt.Errorf("cannot be converted to UTF-8: %w", err)
 	}
@@ -130,28 +137,22 @@ func decodeHead(d transform.Transformer, text []byte) []byte {
 	return out[:n]
 }
 
-// unmarkedUTF16 detects UTF-16 without a byte order mark, or returns nil. It recognizes only mostly
-// Latin text, in which every other byte is zero. UTF-8 text has no zero bytes.
-func unmarkedUTF16(text []byte) encoding.Encoding {
-	text = text[:min(len(text), 1024)&^1]
-	var zeros [2]int
-	for i, c := range text {
-		if c == 0 {
-			zeros[i%2]++
-		}
-	}
-	switch enough := len(text) / 4; {
-	case len(text) < 4:
+// minZeroCheck is the shortest text that checkZeros refuses.
+const minZeroCheck = 4
+
+// checkZeros refuses text that is riddled with single zero bytes. Latin text in UTF-16 is, and since it is also valid UTF-8,
+// no decoder would object. A run of zeros passes: a power cut or a truncation leaves one in a log.
+func checkZeros(text []byte) error {
+	text = text[:min(len(text), 1024)]
+	if len(text) < minZeroCheck || bytes.Count(text, []byte{0}) <= len(text)/4 || bytes.Contains(text, []byte{0, 0}) {
 		return nil
-	case zeros[0] == 0 && zeros[1] > enough:
-		return utf16LE
-	case zeros[1] == 0 && zeros[0] > enough:
-		return utf16BE
 	}
-	return nil
+	name := [2]string{"utf-16be", "utf-16le"}[bytes.IndexByte(text, 0)%2]
+	return &diagnosis.Advised{Kind: diagnosis.NotUTF8, Cause: errors.New("has zero bytes between its letters, like UTF-16 without a byte order mark"),
+		Value: name, Advice: "name its encoding at the source, as in encoding: " + name}
 }
 
-// DeclaredEncoding resolves the `encoding` option. nil means UTF-8 or a detected encoding.
+// DeclaredEncoding resolves the `encoding` option. nil means UTF-8.
 func DeclaredEncoding(cfg spec.Config) (encoding.Encoding, error) {
 	v := cfg.Get("encoding")
 	if v.Text == "" {
@@ -181,5 +182,6 @@ func Hint(text []byte, err error) error {
 	if utf8.Valid(text) {
 		return err
 	}
-	return &diagnosis.Advised{Kind: diagnosis.NotUTF8, Cause: err, Advice: "if the file is in another encoding, name it at the source, such as encoding: windows-1252"}
+	return &diagnosis.Advised{Kind: diagnosis.NotUTF8, Cause: err, Value: "windows-1252",
+		Advice: "if the file is in another encoding, name it at the source, such as encoding: windows-1252"}
 }

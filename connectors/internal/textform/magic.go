@@ -82,8 +82,8 @@ const (
 	tarOffset = 257
 )
 
-// CheckText returns an error if head starts a known format that is not text.
-func CheckText(head []byte) error {
+// checkText returns an error if head starts a known format that is not text.
+func checkText(head []byte) error {
 	for _, k := range binaryFormats {
 		if bytes.HasPrefix(head, []byte(k.magic)) {
 			return fmt.Errorf("is %s, not text: %s", k.name, k.advice)

@@ -49,7 +49,8 @@ func (e FieldCount) Error() string {
 type Advised struct {
 	Cause  error
 	Advice string
-	Kind   Kind // lets a query choose advice of its own; can be zero
+	Kind   Kind   // lets a query choose advice of its own; can be zero
+	Value  string // what Advice sets, such as the name of an encoding; can be empty
 }
 
 func (e *Advised) Error() string {
@@ -76,6 +77,15 @@ func WithoutAdvice(err error) error {
 		plain := *e
 		plain.Cause = WithoutAdvice(e.Cause)
 		return &plain
+	}
+	return err
+}
+
+// WithEncodingAdvice replaces the advice in an error of the kind NotUTF8, for a user who has no source to edit. advice
+// gets the name of the encoding to try. Other errors are returned as they are.
+func WithEncodingAdvice(err error, advice func(encoding string) string) error {
+	if e, ok := errors.AsType[*Advised](err); ok && e.Kind == NotUTF8 {
+		return errors.New(strings.Replace(err.Error(), e.Advice, advice(e.Value), 1))
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/query/held"
 	"github.com/millrace/millrace/internal/query/infer"
@@ -154,9 +155,9 @@ func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
 func (p *Plan) openFiles(ctx context.Context) error {
 	s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, p.q.Source, p.hints(), p.env.Thorough)
 	if err != nil {
-		return p.blameOptions(err)
+		return diagnosis.WithEncodingAdvice(p.blameOptions(err), p.nameEncoding)
 	}
-	return p.guess(ctx, s)
+	return diagnosis.WithEncodingAdvice(p.guess(ctx, s), p.nameEncoding)
 }
 
 func onlyForTopics(q Query) error {

@@ -95,9 +95,9 @@ func (r *run) failed(e errorRow) error {
 // mayCorrectGuess reports whether another guess could fit a row. None fits bad syntax.
 func (r *run) mayCorrectGuess(e errorRow) bool {
 	switch bad := e.badValue(); {
-	case e.text("node") != r.name || !r.maySurvey(question.NoLimit) || e.advice() == diagnosis.StrayQuote:
+	case e.text("node") != r.name || !r.maySurvey(question.NoLimit) || e.advice() == diagnosis.StrayQuote || e.advice() == diagnosis.NotUTF8:
 		return false
-	case errors.Is(e.cause, notation.ErrUnseen), e.advice() == diagnosis.NotUTF8:
+	case errors.Is(e.cause, notation.ErrUnseen):
 		return true
 	case bad != nil:
 		return !r.source.IsNoNumber(bad)
@@ -173,6 +173,9 @@ func (r *run) remedy(e errorRow) string {
 
 // decodingRemedy is remedy for a row that the source could not decode.
 func (r *run) decodingRemedy(e errorRow) string {
+	if e.advice() == diagnosis.NotUTF8 {
+		return r.nameEncoding("windows-1252")
+	}
 	bad := e.badValue()
 	isTime := bad != nil && r.chain.Timed && r.source.Time != nil && r.source.Time.Field == bad.Column // so text would not do
 	if t, ok := r.source.TypeWith(bad); ok && t.Values() != r.anyValue() && !r.declares(bad.Column, t) && (!isTime || t.Kind != columnar.String) {
@@ -180,8 +183,6 @@ func (r *run) decodingRemedy(e errorRow) string {
 	}
 	option := func(text string) string { return r.spell("input-option", text) }
 	switch e.advice() {
-	case diagnosis.NotUTF8:
-		return "name the encoding, as in " + option("encoding=windows-1252")
 	case diagnosis.StrayQuote:
 		return "if quotes are text, add " + option("quotes=false")
 	case diagnosis.DecimalComma:
@@ -205,6 +206,11 @@ func (r *run) decodingRemedy(e errorRow) string {
 		return "if all times have another notation, name it with " + option("time_format=LAYOUT")
 	}
 	return "set the type with " + r.spellTypes(bad.Column+": "+r.anyValue()) + " and convert the values"
+}
+
+// nameEncoding is the remedy for text that is not UTF-8.
+func (p *Plan) nameEncoding(likely string) string {
+	return "name the encoding, as in " + p.spell("input-option", "encoding="+likely)
 }
 
 func (p *Plan) declares(column string, t columnar.Type) bool {

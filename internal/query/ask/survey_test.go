@@ -73,7 +73,7 @@ func TestAFileIsReadAtMostThreeTimes(t *testing.T) {
 	}{
 		{"clean.csv", header + strings.Repeat(usual, columns) + "Colgate Total" + strings.Repeat(",1", columns), sum, "s;12", 1, 1},
 		{"fractions.csv", header + csv.String(), sum, "s;1.5", 1, 3},
-		{"everything.csv", header + csv.String() + "K\xf6ln,0\n,,\nTotal" + strings.Repeat(",0.125", columns), sum, "s;1.5", 1, 3},
+		{"everything.csv", header + csv.String() + "Köln,0\n,,\nTotal" + strings.Repeat(",0.125", columns), sum, "s;1.5", 1, 3},
 		{"fields.jsonl", json.String(), "SELECT * FROM '0' WHERE k = 'a'", "a,,,,,,,,,,,,1", 1, 3},
 		{"named.jsonl", json.String(), sum, "s;12", 1, 2},
 		{"joined.csv", header + csv.String(), "SELECT (SELECT sum(c9) FROM '0') + (SELECT sum(c10) FROM '1') + (SELECT sum(c11) FROM '2') AS s", "s;0.375", 3, 3},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 	"github.com/millrace/millrace/internal/kafka/restoredtopic"
@@ -258,6 +259,7 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 
 // classify returns a failure of the log or the registry as an *Error. Other errors stay as they are.
 func (p *Plan) classify(err error) error {
+	err = diagnosis.WithEncodingAdvice(err, p.nameEncoding)
 	_, trimmed := errors.AsType[*client.OffsetOutOfRangeError](err)
 	_, setup := errors.AsType[*codec.SetupError](err)
 	switch {

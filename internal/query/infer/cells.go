@@ -130,7 +130,7 @@ func (s *Source) readCells(in *sample, d dialect) error {
 		return s.readCells(in, d)
 	}
 	s.addCells(decoder.Flush())
-	if v := in.survey; v != nil && len(v.cells) == len(s.cells) { // by position, since the encoding can change a name
+	if v := in.survey; v != nil && len(v.cells) == len(s.cells) {
 		for _, e := range in.examples {
 			s.cells[slices.Index(v.cells, e.field)].addText(e.value)
 		}

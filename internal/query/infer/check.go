@@ -20,7 +20,7 @@ type check struct {
 	*Source
 	eventTime *expr.Eval // nil if the values hold no time
 	times     misdated.Sample
-	failure   string // where and why the first row failed
+	failure   error // where and why the first row failed
 }
 
 func (s *Source) newCheck() (*check, error) {
@@ -91,7 +91,7 @@ func (c *check) add(d decoded) {
 func (c *check) fail(place string, offset int64, cause error) {
 	c.Rows++
 	if c.Failed++; c.Failed == 1 {
-		c.failure = fmt.Sprintf("%s %d: %v", place, offset, cause)
+		c.failure = fmt.Errorf("%s %d: %w", place, offset, cause)
 	}
 }
 
@@ -109,9 +109,9 @@ func (c *check) finish() error {
 	case c.Rows == 0:
 		return c.unreadable(errors.New("it has column names but no rows"))
 	case c.Failed == c.Rows:
-		return c.unreadable(fmt.Errorf("no row decodes as %s (%s)", c.Format, c.failure))
+		return c.unreadable(fmt.Errorf("no row decodes as %s (%w)", c.Format, c.failure))
 	case c.Failed > 0:
-		c.note(Finding{}, "the guess does not fit %d of %d rows, such as %s", c.Failed, c.Rows, c.failure)
+		c.note(Finding{}, "the guess does not fit %d of %d rows, such as %v", c.Failed, c.Rows, c.failure)
 	}
 	if c.Time != nil {
 		c.fitTimes(&c.times)

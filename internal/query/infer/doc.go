@@ -17,7 +17,7 @@
 // # Files
 //
 //   - The guess and its entry points: infer.go, query.go, hints.go, path.go.
-//   - Sampling, reading and checking: sample.go, read.go, topic.go, encoding.go, pass.go, check.go.
+//   - Sampling, reading and checking: sample.go, read.go, topic.go, pass.go, check.go.
 //   - CSV, JSON and log lines: csv.go, cells.go, json.go, envelope.go, log.go.
 //   - Debezium's changes: debezium*.go.
 //   - Input that declares its columns, itself or in a schema registry: declared.go, registered*.go.

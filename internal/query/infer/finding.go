@@ -43,18 +43,18 @@ const stripSymbols = "; if the point is their decimal mark, regexp_replace(…, 
 
 // The remedies for the format.
 var (
-	chooseFormat   = remedy{query: "; to choose, add {input-format FORMAT} or {delimiter CHARACTER}"}
-	changeEncoding = remedy{pipeline: "; if letters look wrong, change encoding", query: "; if letters look wrong, add {input-option encoding=NAME}"}
-	takeHeader     = remedy{pipeline: "; rename column1 and the others", query: ", so they are column1, column2 and so on; if the first line has them, add {header }"}
-	takeNoHeader   = remedy{pipeline: "; if so, set header: false", query: "; if so, add {header false}"}
-	otherEnd       = remedy{pipeline: ", the alternative is extra_field: $", query: ", the alternative is {input-option extra_field=$}"}
-	readSkipped    = remedy{query: ", unless the query has {schema string}"}
-	noPadding      = remedy{pipeline: "; the alternative is null_padding: false", query: "; the alternative is {input-option null_padding=false}"}
-	otherMark      = remedy{pipeline: `, the alternative is "$"`, query: ", the alternative is {input-option decimal=$}"}
-	otherLayout    = remedy{pipeline: `, the alternative is time_format: "$"`, query: ", the alternative is {input-option time_format=$}"}
-	chooseMark     = remedy{query: "; to skip the rows with the rarer one, name the other, as in {input-option decimal=,}"}
-	countTotals    = remedy{query: "; to count them, add {input-option totals=false}"}
-	guessTotals    = remedy{pipeline: "; if such rows hold totals, filter them out", query: "; if such rows hold totals, add {input-option totals=true}"}
+	chooseFormat = remedy{query: "; to choose, add {input-format FORMAT} or {delimiter CHARACTER}"}
+	nameEncoding = remedy{pipeline: "; name the encoding, as in encoding: windows-1252", query: "; name the encoding, as in {input-option encoding=windows-1252}"}
+	takeHeader   = remedy{pipeline: "; rename column1 and the others", query: ", so they are column1, column2 and so on; if the first line has them, add {header }"}
+	takeNoHeader = remedy{pipeline: "; if so, set header: false", query: "; if so, add {header false}"}
+	otherEnd     = remedy{pipeline: ", the alternative is extra_field: $", query: ", the alternative is {input-option extra_field=$}"}
+	readSkipped  = remedy{query: ", unless the query has {schema string}"}
+	noPadding    = remedy{pipeline: "; the alternative is null_padding: false", query: "; the alternative is {input-option null_padding=false}"}
+	otherMark    = remedy{pipeline: `, the alternative is "$"`, query: ", the alternative is {input-option decimal=$}"}
+	otherLayout  = remedy{pipeline: `, the alternative is time_format: "$"`, query: ", the alternative is {input-option time_format=$}"}
+	chooseMark   = remedy{query: "; to skip the rows with the rarer one, name the other, as in {input-option decimal=,}"}
+	countTotals  = remedy{query: "; to count them, add {input-option totals=false}"}
+	guessTotals  = remedy{pipeline: "; if such rows hold totals, filter them out", query: "; if such rows hold totals, add {input-option totals=true}"}
 )
 
 // The remedies for a column.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/diagnosis"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/operators/columnar"
@@ -109,7 +110,9 @@ func guessFile(ctx context.Context, in *sample) (*Source, error) {
 	for _, path := range glob.Paths(in.path) {
 		in.addFolders(path)
 	}
-	if err := in.readFile(ctx); err != nil {
+	if err := in.readFile(ctx); errors.As(err, new(*diagnosis.Advised)) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
 	}
 	s, err := guess(in)
@@ -119,9 +122,16 @@ func guessFile(ctx context.Context, in *sample) (*Source, error) {
 		}
 		return guessFile(ctx, &sample{path: in.path, query: in.query, thorough: in.thorough, hints: in.hints, maxLines: maxRowLines, maxBytes: maxRowBytes + queryBytes})
 	}
-	if err == nil {
-		_, err = s.node() // it checks the options that were given
+	if err != nil {
+		if in.notUTF8 != nil && !in.isBinary() { // the likelier cause
+			err = in.notUTF8
+		}
+		return nil, err
 	}
+	if err := in.checkNames(s); err != nil {
+		return nil, err
+	}
+	_, err = s.node() // it checks the options that were given
 	return s, err
 }
 
@@ -161,7 +171,7 @@ func LiteralFile(ctx context.Context, path string) (*Source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s as %s: %w", path, s.Format, err)
 	}
-	return s, nil
+	return s, in.checkNames(s)
 }
 
 // LiteralRow returns the schema of one JSON object, with the types of LiteralFile.

@@ -43,8 +43,8 @@ func TestFile(t *testing.T) {
 	for _, c := range []struct{ name, text, yaml, note string }{
 		{"codes.csv", "zip,phone,ip,big,n\n01234,+4930123456,192.168.100.200,12345678901234567890,1\n", "zip: string phone: string ip: string big: string n: int64", ""},
 		{"spelled.csv", "n,ok,sex,x\n(5),Yes,F,1.0\nNA,no,F,2.0\n", "n: int64|null ok: bool sex: string x: float64", ""},
-		{"german", "Umsatz;;\n\nTag;Ort;Betrag\n01.02.2026;K\xf6ln;1.249,50\n02.02.2026;Ulm;3,20\n",
-			`decimal: "," delimiter: ";" time_format: "2.1.2006" schema: Tag: date Ort: string Betrag: decimal(2)`, "windows-1252"},
+		{"german", "Umsatz;;\n\nTag;Ort;Betrag\n01.02.2026;Köln;1.249,50\n02.02.2026;Ulm;3,20\n",
+			`decimal: "," delimiter: ";" time_format: "2.1.2006" schema: Tag: date Ort: string Betrag: decimal(2)`, ""},
 		{"thousands.csv", "a,n\nx,\"1,249\"\n", `decimal: "." schema: a: string n: int64`, "decimals or thousands"},
 		{"open.csv", "at,n\n03/04/2026,1\n03/05/2026,1\n", `"1/2/2006"`, `read as 4 March 2026, the alternative is time_format: "2/1/2006"`},
 		{"settled.csv", "at,n\n03/04/2026,1\n13/04/2026,1\n", `"2/1/2006"`, ""},
@@ -195,8 +195,8 @@ func TestLatestYear(t *testing.T) {
 func TestRowsBeyondTheSampleCorrectTheGuess(t *testing.T) {
 	smallSample(t)
 	row := "1,2,3," + strings.Repeat("x", 4000) + "\n"
-	s, err := guessText(t, "late.csv", "a,b,c,d\n"+strings.Repeat(row, 2*SampleBytes/len(row))+"1.5,,x,K\xf6ln\n")
-	expect(t, s, err, "a: float64 b: int64|null c: string", "windows-1252")
+	s, err := guessText(t, "late.csv", "a,b,c,d\n"+strings.Repeat(row, 2*SampleBytes/len(row))+"1.5,,x,Köln\n")
+	expect(t, s, err, "a: float64 b: int64|null c: string", "")
 	if s.Failed > 0 || !s.Whole {
 		t.Errorf("%d rows fail, whole: %v", s.Failed, s.Whole)
 	}

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/query/question"
@@ -47,6 +48,8 @@ func (s *Source) findNumbers() {
 			} else if c.seemsBoolean() {
 				s.adopt(c, boolean)
 			}
+		case !t.fits() && !utf8.ValidString(t.rejected[0]):
+			s.noteNotUTF8(c, t.rejected[0])
 		case !t.fits():
 			s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: declareNull}, "%s is read as text because of %.40q", c.Name(), t.rejected[0])
 		case anyHas(c.Values, mark) == "" && (s.adopt(c, integer) || allIntegers(c.Values)): // beyond int64 they stay text
@@ -59,8 +62,17 @@ func (s *Source) findNumbers() {
 
 // noteNoNumber notes a value such as $5. help names the entry of millrace list that says what a number is.
 func (s *Source) noteNoNumber(c *Column, value, help string) {
+	if !utf8.ValidString(value) {
+		s.noteNotUTF8(c, value)
+		return
+	}
 	s.note(Finding{Kind: StrayValues, Column: c.Name(), remedy: seeNumbers, value: help},
 		"%s is read as text, because values such as %.40q are not plain numbers", c.Name(), value)
+}
+
+// noteNotUTF8 notes a value that may be a number in another encoding, such as one with a no-break space.
+func (s *Source) noteNotUTF8(c *Column, value string) {
+	s.note(Finding{Column: c.Name(), remedy: nameEncoding}, "%s is read as text, because %.40q is not UTF-8", c.Name(), value)
 }
 
 // seemsBoolean reports whether the values are true and false, or have both words of another pair. ON alone is Ontario.

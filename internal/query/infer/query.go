@@ -89,14 +89,14 @@ func (s *Source) Partial() bool { return s.sample != nil && !s.sample.whole }
 // Settled reports whether the guess has seen all of the input.
 func (s *Source) Settled() bool { return s.Whole || !s.Partial() }
 
-// NeedsSurvey reports whether the guess can be wrong in a way that no decoder reports: in the keys of logfmt, the
-// encoding, or the decimal mark, which depends on all columns.
+// NeedsSurvey reports whether the guess can be wrong in a way that no decoder reports: in the keys of logfmt, or
+// the decimal mark, which depends on all columns.
 func (s *Source) NeedsSurvey() bool {
 	if s.Settled() {
 		return false
 	}
 	eitherMark := func(c *Column) bool { return c.EitherMark && s.sample.hints.Reads(c) }
-	return s.logfmt || s.encoding != "" && !s.given("encoding") || slices.ContainsFunc(s.Columns, eitherMark)
+	return s.logfmt || slices.ContainsFunc(s.Columns, eitherMark)
 }
 
 // WithTypes returns a copy of s in which columns have other types, or are added.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -32,12 +33,11 @@ type Record struct {
 // sample is the start of a topic, or of a file with a record for each line.
 type sample struct {
 	path, topic string
-	encoding    string
 	records     []Record
-	unconverted []Record // see chooseEncoding
-	named       string   // the format that the files' extension announces, or ""
-	fileStarts  []int    // the index in records of each file's first line
-	whole       bool     // the input has nothing else
+	notUTF8     error  // of the first line that is not UTF-8, with its place
+	named       string // the format that the files' extension announces, or ""
+	fileStarts  []int  // the index in records of each file's first line
+	whole       bool   // the input has nothing else
 	query       bool
 	thorough    bool // the query is to become a pipeline
 	hints       Hints
@@ -51,22 +51,6 @@ type sample struct {
 
 func (in *sample) readFile(ctx context.Context) error {
 	in.named = cmp.Or(in.hints.Format, namedFormat(in.path))
-	in.encoding = in.hints.Options["encoding"]
-	if err := in.readLines(ctx); err != nil {
-		return err
-	}
-	var counted encodings
-	for _, r := range in.records {
-		if len(r.Value) != in.maxBytes { // or it is cut, perhaps within a character
-			counted.add(in, [][]byte{r.Value})
-		}
-	}
-	in.unconverted = in.records
-	in.chooseEncoding(counted)
-	return nil
-}
-
-func (in *sample) readLines(ctx context.Context) error {
 	left, file := in.maxBytes, ""
 	isFull := func() bool { return left <= 0 && len(in.records) > 1 }
 	add := func(line []byte) {
@@ -91,6 +75,11 @@ func (in *sample) readLines(ctx context.Context) error {
 		if r.Batch.Rows > 0 && len(r.Record) > 0 {
 			in.addFolders(r.Record[0].ValueStr(0))
 		}
+		if in.notUTF8 == nil {
+			if i := slices.IndexFunc(r.Errors, func(e connectors.DecodeError) bool { return !utf8.Valid(e.Raw) }); i >= 0 {
+				in.notUTF8 = fmt.Errorf("%s, line %d: %w", split.ID, r.Errors[i].Offset, r.Errors[i].Err)
+			}
+		}
 		failed := r.Errors // lines that are not UTF-8 keep their places
 		for i := range r.Batch.Rows {
 			for ; len(failed) > 0 && failed[0].Offset < r.Batch.Pos.Offset[i]; failed = failed[1:] {
@@ -109,20 +98,28 @@ func (in *sample) readLines(ctx context.Context) error {
 	return err
 }
 
+// checkNames returns the error of a file whose columns cannot be named, because it is not UTF-8. Other text that is not
+// UTF-8 fails later, with its row.
+func (in *sample) checkNames(s *Source) error {
+	garbled := func(name string) bool { return strings.ContainsRune(name, utf8.RuneError) }
+	if in.notUTF8 != nil && (s.Format == "csv" && garbled(in.head()[0]) || slices.ContainsFunc(s.header, garbled) ||
+		slices.ContainsFunc(s.Columns, func(c *Column) bool { return slices.ContainsFunc(c.Path, garbled) })) {
+		return in.notUTF8
+	}
+	return nil
+}
+
 // linesNode declares the files as a source of lines.
 func (in *sample) linesNode() string {
 	// A JSON array is often a single line.
 	verb, key := verbOf(in.path)
-	return verb + ": {" + key + ": " + yamltext.Scalar(in.path) + ", encoding: " + yamltext.Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\nrecord: {path: path}\n"
+	return verb + ": {" + key + ": " + yamltext.Scalar(in.path) + ", encoding: " + yamltext.Scalar(in.hints.Options["encoding"]) + ", max_line: 64MiB}\nformat: lines\nrecord: {path: path}\n"
 }
 
 // source returns a Source that reads the input as lines.
 func (in *sample) source() *Source {
-	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.encoding, options: map[string]string{}, query: in.query, sample: in}
+	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.hints.Options["encoding"], options: map[string]string{}, query: in.query, sample: in}
 	s.obey()
-	if in.encoding != "" && !s.given("encoding") {
-		s.note(Finding{remedy: changeEncoding}, "the text is not UTF-8 and is read as %s", in.encoding)
-	}
 	return s
 }
 

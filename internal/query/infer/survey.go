@@ -3,7 +3,6 @@ package infer
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"unicode/utf8"
@@ -15,7 +14,7 @@ import (
 // wholeRow is the column in which a survey receives each object of JSON.
 const wholeRow = "(row)"
 
-// Survey is what one pass over the input has found: the kinds of values in each field and their number, the encoding,
+// Survey is what one pass over the input has found: the kinds of values in each field and their number,
 // and the rows of totals.
 //
 // Correcting a guess at each row that contradicts it would read the input once per surprise. A survey finds all
@@ -37,7 +36,6 @@ type Survey struct {
 
 	shortRows int // of CSV
 	emptyRows bool
-	encodings encodings
 	totals    totalsFinder
 }
 
@@ -51,12 +49,6 @@ func (s *Source) SurveyFiles(ctx context.Context, limit int64) (*Survey, error) 
 		v.add(r.Batch)
 		if s.CanHaveTotals() {
 			v.totals.add(split.ID, r.Batch)
-		}
-		for _, e := range r.Errors {
-			if s.Format != "csv" && !utf8.Valid(e.Raw) { // the query reports other errors
-				v.place.line = e.Offset
-				v.addRow(e.Raw)
-			}
 		}
 		limit -= int64(r.Batch.Rows + len(r.Errors))
 		return limit > 0
@@ -103,13 +95,9 @@ func (v *Survey) Guess(keep func(*Column) bool) (*Source, error) {
 func (v *Survey) guessWith(examples []example) (*Source, error) {
 	in := *v.first.sample
 	in.survey, in.examples = v, examples
-	in.chooseEncoding(v.encodings)
 	s, err := guess(&in)
 	if err != nil {
 		return nil, err
-	}
-	if s.Format != v.first.Format || len(s.cells) != len(v.cells) {
-		return nil, fmt.Errorf("cannot read %s: its first lines have other fields in the encoding of the rest; save it as UTF-8", s.Path)
 	}
 	s.Whole = v.whole
 	v.totals.leaveOut(s)
@@ -203,7 +191,6 @@ func (v *Survey) addCells(cells [][]byte, present int) {
 		v.shortRows++
 	}
 	v.rows++
-	v.encodings.add(v.first.sample, cells)
 	for i, cell := range cells {
 		if len(cell) > 0 {
 			v.addValue(v.cells[i], cell)
@@ -216,9 +203,6 @@ func isFilled(cell []byte) bool { return len(bytes.TrimSpace(cell)) > 0 }
 // addRow takes a line or an object.
 func (v *Survey) addRow(text []byte) {
 	v.rows++
-	row := [][]byte{text}
-	v.encodings.add(v.first.sample, row)
-	text = row[0]
 	switch {
 	case v.first.Format == "json":
 		v.addObject(&v.row, text)

@@ -6,16 +6,16 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 	"unsafe"
-
-	"github.com/millrace/millrace/internal/text/jsonscan"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/query/notation"
+	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/internal/text/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -180,10 +180,7 @@ func (t *totalsFinder) labelOf(b *columnar.Batch, row int) *label {
 		if !math.IsNaN(number) || !notation.IsTotal(textAt(b.Cols[column], row)) {
 			continue
 		}
-		text := string(textAt(b.Cols[column], row))
-		if !utf8.ValidString(text) {
-			text = string(fromLegacy([]byte(text)))
-		}
+		text := strings.ToValidUTF8(string(textAt(b.Cols[column], row)), "\ufffd") // a filter must spell it, and fails on its row
 		if !t.loose && !notation.IsPlainTotal(text) {
 			t.doubtOtherLabel(text, column)
 			continue
