@@ -105,3 +105,14 @@ func TestErrorRowHasTheLibrarysNotation(t *testing.T) {
 		}
 	}
 }
+
+// A sink's encoder writes this object as null.
+func TestErrorRowSpellsOutAnObjectOfNulls(t *testing.T) {
+	typ := columnar.Type{Kind: columnar.Int64, Nullable: true}
+	c := columnar.NewBuffer(typ, 1)
+	c.AppendNull()
+	b := &columnar.Batch{Schema: schemaOf(columnar.Member(typ, "o", "a")), Rows: 1, Cols: []arrow.Array{c.Array()}}
+	if got := string(rowJSON(b, 0)); got != `{"o":{"a":null}}` {
+		t.Error(got)
+	}
+}

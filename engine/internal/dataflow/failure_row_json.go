@@ -17,8 +17,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// rowJSON encodes a row as a JSON object, omitting columns that are nil. Unlike a sink's encoder it has a notation for
-// every value. That notation must not change, since the keys of late rows are hashes of it.
+// rowJSON encodes a row as a JSON object, omitting columns that are nil. Its notation must not change, since the keys of
+// late rows are hashes of it. So codec writes only the values for which it has the same notation. Its encoder of rows
+// escapes fewer characters, writes 1e-07 for 1e-7, moves undeclared members to the end, writes an object of nulls as
+// null, and refuses some values.
 func rowJSON(b *columnar.Batch, row int32) []byte { return new(rowEncoder).encode(b, row) }
 
 // rowEncoder is rowJSON for many rows. The zero value is ready.
