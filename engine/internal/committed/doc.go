@@ -55,8 +55,8 @@
 //
 // # Tests
 //
-// The tests here cover stable names, deltas, history, side records, the time index and versions. Most behaviour needs a
-// running pipeline, and is tested in package engine: see recoveryscan_test.go, recreated_test.go, losses_test.go,
+// The tests here commit epochs to a topic in memory, and check the invariants of the parts. What needs a log or a
+// running pipeline is tested in package engine: see recoveryscan_test.go, recreated_test.go, losses_test.go,
 // state_replacement_test.go, shards_test.go, outbox_test.go and rewind*_test.go there. Package engine/internal/lifecycle tests
 // random histories of edits and failures against a model.
 package committed

@@ -30,8 +30,8 @@ import (
 //     again, and are not late.
 //  2. An Outcome copies the progress at Next, and Advance replaces the Epoch's progress by that copy. Between these two
 //     calls, progress changes only through the Outcome.
-//  3. Load replaces what the log records, and so discards the decisions that are not committed. Only Names.Dropped
-//     survives it.
+//  3. Load and ResumeAt replace what the log records, and so discard the decisions that are not committed. Only
+//     Names.Dropped survives.
 //  4. While a [Switch] is under way, epochs repeat the record that the take-over has found, and record no decision in it.
 //  5. An Epoch is never copied, since its parts point into it.
 type Epoch struct {

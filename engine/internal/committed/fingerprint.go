@@ -29,7 +29,7 @@ import (
 //  1. A fingerprint names nodes by their stable names, so a rename changes none.
 //  2. The hashes of what a stream's state was built with are copied from epoch to epoch. Only a rebuild or a conversion
 //     replaces them, and undoing an edit does not make the state look fresh.
-//  3. A target is recorded as Refreshing from BeginRefresh until EndRefresh.
+//  3. The epochs between BeginRefresh and EndRefresh record the target as Refreshing.
 //  4. A target that no sink writes any longer keeps an empty entry, unless only its sink's name has identified it.
 type Fingerprinter struct {
 	plan   *plan.Plan

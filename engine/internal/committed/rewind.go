@@ -19,10 +19,10 @@ import (
 // readers of these topics have used them, and compaction can remove the input. So epochs record the points to which a
 // pipeline can return, the records that are outdated, the input that must stay, and the records that were read twice.
 //
-//  1. Marks and rereads are replaced, never changed, since other goroutines keep them.
+//  1. Marks and rereads are replaced, never changed, since callers keep them.
 //  2. A [RewindPoint] counts only once every shard has recorded its part. A return to a point deletes the later points.
 //  3. A pipeline skips the records of a [ChainRewind] only if it has read none of them, or has rewound too.
-//  4. A rewind never shortens the range of a partition that an earlier rewind expects to stay complete.
+//  4. The offsets that a rewind expects to stay complete end no earlier than they did for the previous rewind.
 type Rewinds struct {
 	plan   *plan.Plan
 	names  *Names

@@ -22,17 +22,13 @@ sinks:
 
 func TestSwitchIsNoEdit(t *testing.T) {
 	e := newEpochs(t, switchedFile)
-	node := func(name string) *dsl.Node {
-		nodes := e.last.plan.Graph.Nodes
-		return nodes[slices.IndexFunc(nodes, func(n *dsl.Node) bool { return n.Name == name })]
-	}
 	e.last.side.set("inputs/t/s", 1)
-	e.last.MarkStale(node("t"), Verdict{Reason: "late"})
-	e.last.Verdicts.SetOutside(node("t"), connectors.Verdict{Reason: "broken"})
+	e.last.MarkStale(e.node("t"), Verdict{Reason: "late"})
+	e.last.Verdicts.SetOutside(e.node("t"), connectors.Verdict{Reason: "broken"})
 	e.commit()
 	e.start(switchedFile)
-	e.last.Fingerprints.BeginRefresh(node("q"), true)
-	s, err := e.last.BeginSwitch([]*dsl.Node{node("t")})
+	e.last.Fingerprints.BeginRefresh(e.node("q"), true)
+	s, err := e.last.BeginSwitch([]*dsl.Node{e.node("t")})
 	e.must(err)
 	e.commit()
 	if r := e.recorded().Epoch; r.Names.Owners(dsl.Operator)["t"] != "t" || !slices.Equal(r.Dropped, []string{"t@2"}) {
@@ -41,17 +37,17 @@ func TestSwitchIsNoEdit(t *testing.T) {
 	e.must(s.Finish(e.topic))
 	e.commit()
 	e.start(switchedFile)
-	if got := e.last.Names.Of(node("t")); got != "t@2" || !slices.Equal(e.last.Names.Dropped, []string{"t"}) {
+	if got := e.last.Names.Of(e.node("t")); got != "t@2" || !slices.Equal(e.last.Names.Dropped, []string{"t"}) {
 		t.Errorf("after the switch the name is %s, and %q are dropped", got, e.last.Names.Dropped)
 	}
-	e.last.Fingerprints.BeginRefresh(node("q"), true)
+	e.last.Fingerprints.BeginRefresh(e.node("q"), true)
 	if recorded := e.recorded().Epoch.Fingerprints; !e.last.Fingerprints.Next.Equal(recorded) {
 		t.Errorf("the fingerprints are\n%+v, want\n%+v", recorded, e.last.Fingerprints.Next)
 	}
-	if v, _ := e.last.Verdicts.Of(node("t")); v.Reason != "late" || !slices.Equal(e.last.side.keys("inputs/"), []string{"inputs/t@2/s"}) {
+	if v, _ := e.last.Verdicts.Of(e.node("t")); v.Reason != "late" || !slices.Equal(e.last.side.keys("inputs/"), []string{"inputs/t@2/s"}) {
 		t.Errorf("the verdict is %q, and the side records are %q", v.Reason, e.last.side.keys(""))
 	}
-	if v := e.last.Verdicts.Outside(node("t")); v.Reason != "broken" {
+	if v := e.last.Verdicts.Outside(e.node("t")); v.Reason != "broken" {
 		t.Errorf("the separate verdict is %q", v.Reason)
 	}
 	e.last.Names.Dropped = append(e.last.Names.Dropped, "t@2")
