@@ -29,7 +29,10 @@ func readsThroughAProxy(t *testing.T, db *database) {
 
 // startProxy leads all later connections through a proxy that drops the zone and the date style at startup,
 // and tells clients process IDs of its own.
-func (db *database) startProxy() {
+func (db *database) startProxy() { db.listen(relay) }
+
+// listen leads all later connections through a function that gets the server's address.
+func (db *database) listen(relay func(client net.Conn, address string)) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		db.t.Fatal(err)
