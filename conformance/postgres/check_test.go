@@ -4,8 +4,8 @@ package postgres
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -82,7 +82,7 @@ func faultTests() map[string]func(*testing.T, *database) {
 			faults := p.check()
 			expectFault(t, faults, c.want)
 			expectFault(t, p.readUntil(func() bool { return false }), c.want)
-			if left := db.must("select pubname from pg_publication union all select slot_name from pg_replication_slots"); slices.Contains(left, db.slot()) {
+			if left := db.must("select pubname from pg_publication union all select slot_name from pg_replication_slots"); strings.Contains(fmt.Sprint(left), db.slot()) {
 				t.Errorf("the source has created %s in spite of the fault", db.slot())
 			}
 			if db.fix(faults) == 1+strings.Count(faults.Error(), "\n") {

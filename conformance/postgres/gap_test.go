@@ -12,12 +12,12 @@ import (
 func gapTests() map[string]func(*testing.T, *database) {
 	tests := map[string]func(*testing.T, *database){}
 	for _, c := range []struct{ name, sql, want string }{
-		{"slot dropped", "select pg_drop_replication_slot('NAME')", "no longer exists"},
-		{"slot recreated", "insert into t values (1, 1); commit; select pg_drop_replication_slot('NAME'), pg_create_logical_replication_slot('NAME', 'pgoutput')", "it was recreated"},
-		{"table recreated", "drop table t; " + createPlain + "; alter publication NAME add table t", "the table is not the one"},
-		{"publication dropped", "drop publication NAME", "the publication"},
-		{"table republished", "alter publication NAME drop table t; insert into t values (1, 1); alter publication NAME add table t", "the publication"},
-		{"publication narrowed", "alter publication NAME set (publish = 'insert')", "altered to omit changes of public.t (first correct that: ALTER PUBLICATION"},
+		{"slot dropped", "select pg_drop_replication_slot('SLOT')", "no longer exists"},
+		{"slot recreated", "insert into t values (1, 1); commit; select pg_drop_replication_slot('SLOT'), pg_create_logical_replication_slot('SLOT', 'pgoutput')", "it was recreated"},
+		{"table recreated", "drop table t; " + createPlain + "; alter publication PUBLICATION add table t", "the table is not the one"},
+		{"publication dropped", "drop publication PUBLICATION", "the publication"},
+		{"table republished", "alter publication PUBLICATION drop table t; insert into t values (1, 1); alter publication PUBLICATION add table t", "the publication"},
+		{"publication narrowed", "alter publication PUBLICATION set (publish = 'insert')", "altered to omit changes of public.t (first correct that: ALTER PUBLICATION"},
 		{"column narrowed", "alter table t alter n type smallint", "n has changed its type"},
 		{"column dropped", "alter table t drop n; insert into t values (1)", "n was dropped"},
 		{"column retyped", "alter table t alter n type numeric using n * 100; insert into t values (1, 1)", "n has changed its type"},
@@ -34,7 +34,7 @@ func gapTests() map[string]func(*testing.T, *database) {
 					p.interrupt()
 					db.await("select not active from pg_replication_slots where database = current_database()")
 				}
-				db.must(strings.ReplaceAll(c.sql, "NAME", db.slot()))
+				db.must(db.withNames(c.sql))
 				if p.expectGap(c.want); p.Events != nil {
 					t.Errorf("the source has read %q", p.Events)
 				}
@@ -122,14 +122,14 @@ func migrationTests() map[string]func(*testing.T, *database) {
 		{"labels renumbered", renumberLabels(), "may have had another name"},
 		{"bigint", "alter table t alter id type bigint", "the column id was altered"},
 		{"using", "alter table t alter d type numeric(4,2) using d + 1", "the column d was altered"},
-		{"publication", "alter publication NAME set (publish = ''); alter publication NAME set (publish = 'insert')", "may have omitted"},
+		{"publication", "alter publication PUBLICATION set (publish = ''); alter publication PUBLICATION set (publish = 'insert')", "may have omitted"},
 	} {
 		tests["migration: "+c.name] = func(t *testing.T, db *database) {
 			db.must("create type mood as enum ('glad'); create table t (id int primary key, d numeric(4,2) default 1, s varchar(3) default 'a', m mood default 'glad')")
 			p := db.tap("", "schema: {id: int64, d: decimal(2), s: string, m: string}")
 			p.expect()
 			p.interrupt()
-			db.must("insert into t values (1)", strings.ReplaceAll(c.sql, "NAME", db.slot()), "insert into t values (2)")
+			db.must("insert into t values (1)", db.withNames(c.sql), "insert into t values (2)")
 			if v := p.verdict(); v.Broken || (v.Reason == "") != (c.doubt == "") || !strings.Contains(v.Reason, c.doubt) {
 				t.Errorf("the verdict is %+v", v)
 			}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"strings"
@@ -66,7 +67,15 @@ func (db *database) urlOf(user string) string {
 	return "postgres://" + user + "@127.0.0.1:" + cmp.Or(db.proxy, db.server.Port) + "/" + db.name
 }
 
-func (db *database) slot() string { return "millrace_" + db.name + "_rows" }
+// slot returns the default slot of a tap.
+func (db *database) slot() string {
+	return fmt.Sprintf("millrace_%s_%08x", db.name, crc32.ChecksumIEEE([]byte(db.name+"/"+db.name+"/"+db.user)))
+}
+
+// withNames replaces SLOT and PUBLICATION in a statement by those of the database's only tap.
+func (db *database) withNames(sql string) string {
+	return strings.NewReplacer("SLOT", db.slot(), "PUBLICATION", db.must("select pubname from pg_publication")[0]).Replace(sql)
+}
 
 // session returns a connection that lasts until the end of the test.
 func (db *database) session() *pgconn.PgConn {

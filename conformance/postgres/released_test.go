@@ -105,6 +105,10 @@ func withSlots(sources ...string) string {
 
 func TestReleasedSourcesKeepTheirSlots(t *testing.T) {
 	onReleasedShops(t, func(t *testing.T, s releasedShop) {
+		refused := s.start(releasedPipeline)
+		for _, source := range []string{"orders", "products", "labels"} {
+			expectEnd(t, refused, "set slot: millrace_shop_"+source)
+		}
 		edited := withSlots("orders", "products", "labels")
 		worker := s.start(edited)
 		s.expectOrders(5010, worker)
@@ -124,6 +128,18 @@ func TestReleasedSourcesKeepTheirSlots(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.await(equal("select pubname from pg_publication union all select slot_name from pg_replication_slots", "values ('every_change')"))
+	})
+}
+
+// A table that is read again needs no edit. It moves to the changefeed's slot, and must not leave its own behind.
+func TestReleasedTableLeavesItsSlot(t *testing.T) {
+	onReleasedShops(t, func(t *testing.T, s releasedShop) {
+		worker := s.start(withSlots("orders", "products"), "--rebuild-state", "labels")
+		s.expectOrders(5010, worker)
+		s.expectTrimmedLabels(worker)
+		s.expectSlots("[0-9a-f]{8} orders products", worker)
+		s.await("select count(*) = 0 from pg_publication where pubname = 'millrace_shop_labels'", worker)
+		stopCleanly(t, worker)
 	})
 }
 

@@ -4,7 +4,6 @@ package postgres
 
 import (
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -93,41 +92,4 @@ func refusesToSplitAChangefeed(t *testing.T, db *database) {
 	expectCopy()
 	db.must("select pg_drop_replication_slot(slot_name)" + ownSlots)
 	expectCopy(remedyOf(t, run(pipeline), "no longer exists")...)
-}
-
-// A pipeline from before changefeeds has a slot for each source, also for an added one, until a rewind.
-func TestSeparateSlotsStay(t *testing.T) {
-	t.Parallel()
-	earlier := filepath.Join(t.TempDir(), "millrace")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", earlier, "./connectors/postgres/testdata/separate").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	for _, version := range rig.PostgresVersions {
-		t.Run(fmt.Sprint(version), func(t *testing.T) { keepsSeparateSlots(t, startDatabase(t, version), earlier) })
-	}
-}
-
-func keepsSeparateSlots(t *testing.T, db *database, earlier string) {
-	db.must(createTwo, "create table v (like t including all)")
-	node, data := rig.StartNode(t), t.TempDir()
-	run := func(program, slots string, tables ...string) {
-		t.Helper()
-		path := rig.WriteFile(t, "pipeline.yaml", db.copies(tables...))
-		db.must("delete from t where id = (select min(id) from t)")
-		worker := db.runProgram(program, "run", path, "--brokers", node.Brokers, "--data", data, "--admin-listen", "none")
-		for _, table := range tables {
-			db.must(fmt.Sprintf("insert into %s values (txid_current(), 0)", table))
-			db.await(equal("table "+table, "table "+table+"_copy"), worker)
-		}
-		db.await("select string_agg(split_part(slot_name, '_', 3), ' ' order by slot_name) ~ '^"+slots+"$'"+ownSlots, worker)
-		stopCleanly(t, worker)
-		db.await(slotsIdle)
-	}
-	run(earlier, "t u", "t", "u")
-	run(rig.Program(t), "t u v", "t", "u", "v")
-	db.must("select pg_drop_replication_slot('millrace_" + db.name + "_u')")
-	path := rig.WriteFile(t, "pipeline.yaml", db.copies("t", "u", "v"))
-	rig.Must(t, "pipeline", "rewind", path, "--to", "earliest", "--yes", "--brokers", node.Brokers)
-	run(rig.Program(t), "[0-9a-f]{8}", "t", "u", "v")
-	db.await("select count(*) = 3 from pg_publication")
 }

@@ -29,7 +29,7 @@ func TestSource(t *testing.T) {
 		"describe": describes, "rights": needsFewRights, "truncate in snapshot": truncatesDuringASnapshot,
 		"temporary snapshot": resumesATemporarySnapshot, "rewrite": retriesAfterARewrite,
 		"new partition": followsANewPartition, "unique index": readsByAUniqueIndex, "no key": resumesWithoutAKey, "no key, changed": noticesChangesWithoutAKey,
-		"SQL_ASCII": readsSQLASCII, "padding": keepsOldPadding, "proxy": readsThroughAProxy,
+		"SQL_ASCII": readsSQLASCII, "padding": keepsPadding, "proxy": readsThroughAProxy,
 	}
 	for _, group := range []map[string]func(*testing.T, *database){snapshotTests(), gapTests(), faultTests(), changefeedTests, migrationTests()} {
 		maps.Copy(tests, group)
@@ -189,8 +189,12 @@ func readsPartitions(t *testing.T, db *database) {
 	p.expect("snapshot 1|1", "snapshot 11|1")
 	db.must("update t set id = 12 where id = 1", "update high set n = 2 where id = 11")
 	p.expect("delete 1|(null)", "insert 12|1", "update 11|2")
+	unreplayable := db.tap("snapshot: false, slot: unreplayable_"+db.name, plainTable)
+	unreplayable.expect()
 	db.must("truncate high")
-	p.until(p.Says("the partition public.high was dropped, detached, truncated"))
+	unreplayable.until(unreplayable.Says("the partition public.high was dropped, detached, truncated"))
+	p.until(func() bool { return p.Events != nil })
+	p.expect("truncate") // of that partition's rows, which it reads again
 	db.must("truncate t")
 	p.expect("truncate")
 }
@@ -234,21 +238,27 @@ func readsSQLASCII(t *testing.T, db *database) {
 	p.expect("insert ü", bad)
 }
 
-// keepsOldPadding: an earlier release's state has keys with their spaces, which the changes must match.
-func keepsOldPadding(t *testing.T, db *database) {
+// keepsPadding: state can have keys with their spaces, which the changes must match.
+func keepsPadding(t *testing.T, db *database) {
 	db.must("create domain code as char(3); create table t (id code primary key)")
 	p := db.tap("", "schema: {id: string}, table: {key: id}")
 	p.expect()
 	p.interrupt()
-	p.Pos = []byte(strings.Replace(string(p.Pos), `,"padding":"trimmed"`, "", 1))
-	db.must("insert into t values ('a')")
-	if p.expect("insert a  "); !p.Says("run once with --rebuild-state rows")() {
-		t.Errorf("the source has reported %s", p.Reported())
+	p.Pos = append([]byte(`{"spaces":"unchecked",`), p.Pos[1:]...)
+	const doubt = "keeps the trailing spaces of id"
+	if v := p.verdict(); v.Broken || !strings.Contains(v.Reason, doubt) {
+		t.Errorf("the verdict is %+v", v)
 	}
-	p.interrupt()
-	p.Pos, _ = p.Plan.Outdated(p.Pos)
+	db.must("insert into t values ('a')")
+	if p.expect("insert a  "); !p.Says(doubt)() || p.verdict().Reason != "" {
+		t.Errorf("the source has reported %q, and its verdict is %+v", p.Reported(), p.verdict())
+	}
 	db.must("insert into t values ('b')")
-	p.expect("insert b")
+	p.expect("insert b  ")
+	p.interrupt()
+	p.renew()
+	db.must("insert into t values ('c')")
+	p.expect("insert c")
 }
 
 // readsGeneratedColumns: on 18, updates fail if a publication omits a generated column of a table with REPLICA IDENTITY FULL.
@@ -373,7 +383,7 @@ func cleansUp(t *testing.T, db *database) {
 	expectFault(t, err, "stop the pipeline first")
 	p.stop()
 	db.await("select not active from pg_replication_slots where database = current_database()")
-	theirs := db.tap("slot: "+db.slot()+", publication: "+db.slot(), plainTable)
+	theirs := db.tap(db.withNames("slot: SLOT, publication: PUBLICATION"), plainTable)
 	for _, c := range []struct {
 		*tap
 		want int

@@ -89,7 +89,7 @@ func (m *member) resolveBound(b bound) (encoded reread.Bound, condition string) 
 	}
 	column := m.facts.table.Columns[at]
 	index := slices.Index(m.ColumnNames(), column.Name)
-	if index < 0 || m.pos.Padding == padded {
+	if index < 0 || m.pos.Padding != trimmed {
 		return encoded, ""
 	}
 	encoded, ok := m.Bound(index, &fieldParser{field: field{Column: column, key: true}}, b.From, b.To, b.Values)

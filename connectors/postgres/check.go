@@ -72,22 +72,13 @@ func (c *config) checkReplication(ctx context.Context, env connectors.Env, f *fa
 	return errors.Join(lost, faults, err)
 }
 
-// inspectUnread reads the facts without a position, which would tell whether the source is separate. It takes
-// that to be so if only the separate slot exists.
+// inspectUnread reads the facts without a position.
 func (s *source) inspectUnread(ctx context.Context, conn *pg.Conn) (*facts, error) {
-	separate := s.separate
-	server, err := inspectServer(ctx, conn, s.slotName(separate))
+	server, err := inspectServer(ctx, conn, s.slotName())
 	if err != nil {
 		return nil, err
 	}
-	if server.slot == nil && !separate {
-		if err := queryJSON(ctx, conn, &server.slot, slotQuery, s.slotName(true)); err != nil {
-			return nil, err
-		}
-		separate = server.slot != nil
-		server.slotName = s.slotName(separate)
-	}
-	publication, err := s.choosePublication(ctx, conn, server.slotName, separate)
+	publication, err := s.choosePublication(ctx, conn, server.slotName)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -17,7 +18,7 @@ const (
 	publicationsQuery = `SELECT pubname FROM pg_publication WHERE pubname NOT IN (SELECT slot_name FROM pg_replication_slots WHERE active) ORDER BY 1`
 )
 
-// cleanup implements SourcePlan.Cleanup. Without the log it cannot tell whether the source is separate, so it tries both.
+// cleanup implements SourcePlan.Cleanup. Without the log it cannot tell which slot the source has read, so it tries both.
 func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []string, err error) {
 	conn, err := c.connect(ctx, pg.Session{Dir: env.Dir})
 	if err != nil {
@@ -25,7 +26,7 @@ func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []str
 	}
 	defer conn.Close()
 	s := c.newSource(env, nil)
-	for _, slot := range slices.Compact([]string{s.slotName(false), s.slotName(true)}) {
+	for _, slot := range slices.Compact([]string{s.slotName(), cmp.Or(s.slot, separateSlot(env.Pipeline, env.Node))}) {
 		dropped, err := s.remove(ctx, conn, slot)
 		removed = append(removed, dropped...)
 		if err != nil {
@@ -36,7 +37,7 @@ func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []str
 }
 
 // remove drops a slot and its publications, also those of removed members. It leaves a publication that the source
-// names, and a slot if the source names both: someone else manages those.
+// names, and a slot if the source names both: someone else manages those. A separateSlot is ours even then.
 func (s *source) remove(ctx context.Context, conn *pg.Conn, name string) (removed []string, err error) {
 	var slot *slotFacts
 	if err := queryJSON(ctx, conn, &slot, slotQuery, name); err != nil {
@@ -47,7 +48,7 @@ func (s *source) remove(ctx context.Context, conn *pg.Conn, name string) (remove
 	case slot == nil || !slot.Usable:
 	case slot.Reader != "":
 		return nil, fault(slot.Reader+" is reading the replication slot "+name, "stop the pipeline first")
-	case s.slot != "" && s.publication != "":
+	case s.slot != "" && s.publication != "" && name != separateSlot(s.env.Pipeline, s.env.Node):
 		capture.Warn(s.env, "the replication slot %s remains, and keeps the server's WAL; to drop it, run: %s;", name, drop)
 	default:
 		if err := conn.Run(ctx, drop); err != nil {

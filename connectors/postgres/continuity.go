@@ -18,14 +18,14 @@ func (s *source) verifyBy(ctx context.Context, pos []byte, verdict func(*member)
 	if err != nil || s.temporary != "" { // only its reader knows a temporary slot
 		return capture.Fine, err
 	}
-	err = s.visit(ctx, at, at.Version == separateVersion, func(m *member) error {
+	err = s.visit(ctx, at, func(m *member) error {
 		v = verdict(m)
 		return nil
 	})
 	return v, err
 }
 
-// renew implements connectors.Continuity.Renew. It also moves a separate table to its changefeed, if it is planned so.
+// renew implements connectors.Continuity.Renew.
 //
 // A slot that can be read is kept, even if it is ahead. So the members can be renewed one by one, and again after a crash.
 func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (renewed []byte, err error) {
@@ -34,7 +34,7 @@ func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (ren
 	if err != nil || src.temporary != "" {
 		return pos, err
 	}
-	err = src.visit(ctx, at, at.Version == separateVersion && (c.separate || !c.Replayable()), func(m *member) error {
+	err = src.visit(ctx, at, func(m *member) error {
 		if err := m.session.replaceLost(ctx); err != nil {
 			return err
 		}
@@ -67,9 +67,9 @@ func replayed(pos, last []byte) ([]byte, error) {
 }
 
 // visit calls a function with the member of a session that has inspected the server, and reads nothing.
-func (s *source) visit(ctx context.Context, at position, separate bool, do func(*member) error) error {
+func (s *source) visit(ctx context.Context, at position, do func(*member) error) error {
 	return s.inTurn(ctx, func() error {
-		session := newSession([]*source{s}, []position{at}, separate)
+		session := newSession([]*source{s}, []position{at})
 		defer session.close()
 		if err := session.openAside(ctx); err != nil {
 			return err
@@ -122,12 +122,11 @@ func (m *member) renewPosition() {
 	was := m.pos.Origin
 	switch {
 	case was.Slot == s.slotName || was.System != s.history.system:
-	case p.Version != s.version() && was.Slot == m.slotName(true):
+	case p.Owner == "" && was.Slot == separateSlot(m.env.Pipeline, m.env.Node): // no changefeed, and so no other member, has read it
 		p.Retired = was.Slot
 	default:
 		capture.Warn(m.env, "the replication slot %s remains, and keeps the server's WAL; if nothing else reads it, run: %s;", was.Slot, dropSlot(was.Slot))
 	}
-	p.Version = s.version()
 	p.Origin = *m.originOf(m.facts, &was)
 	p.Last = commit{LSN: p.LSN}
 	if m.Replayable() {

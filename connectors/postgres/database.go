@@ -31,7 +31,7 @@ func (d *database) Check(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer conn.Close()
-	f, err := inspectServer(ctx, conn, d.slotName(false))
+	f, err := inspectServer(ctx, conn, d.slotName())
 	if err != nil {
 		return "", err
 	}
@@ -83,7 +83,7 @@ func (d *database) Catalog(ctx context.Context, shared []byte, recorded []*copys
 		return all, nil
 	}
 	// No reader follows if that was the last table.
-	own := cmp.Or(d.protector.own.Load(), &ownPublications{env: d.env, slot: d.slotName(false), named: []string{d.publication}})
+	own := cmp.Or(d.protector.own.Load(), &ownPublications{env: d.env, slot: d.slotName(), named: []string{d.publication}})
 	locked, err := own.protect(ctx, conn)
 	if err == nil && !slices.ContainsFunc(d.catalog.tables, func(t *catalogTable) bool { return t.isPublished() && t.Refusal == "" }) {
 		err = awaitUnpublished(locked)
@@ -93,7 +93,7 @@ func (d *database) Catalog(ctx context.Context, shared []byte, recorded []*copys
 
 // publicationName prefers the one that the source has been reading, since the source may have been renamed.
 func (d *database) publicationName() string {
-	slot := d.slotName(false)
+	slot := d.slotName()
 	if was := d.from.Origin.PublicationName; d.publication == "" && isPublicationOf(slot, was) {
 		return was
 	}
@@ -141,7 +141,7 @@ func (d *database) Verify(ctx context.Context, shared []byte) (connectors.Verdic
 
 // Renew implements copysource.Server.
 func (d *database) Renew(ctx context.Context) error {
-	return d.visit(ctx, position{}, false, func(m *member) error {
+	return d.visit(ctx, position{}, func(m *member) error {
 		if s := m.session; s.server.slot != nil && s.server.slot.Lost {
 			return s.catalog.Run(ctx, dropSlot(s.slot))
 		}
@@ -167,7 +167,7 @@ func openTables(ctx context.Context, ordinary []connectors.Member, tables []copy
 		}
 		sources, positions = append(sources, &source{config: d.configOf(m), env: m.Env, copied: copied}), append(positions, at)
 	}
-	r, err := newReader(sources, positions, false)
+	r, err := newReader(sources, positions)
 	if err != nil {
 		return nil, err
 	}

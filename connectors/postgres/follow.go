@@ -19,7 +19,7 @@ var errAltered = errors.New("a table was altered")
 
 // rereads reports whether the member is a source that can replace its rows while it runs. It then follows the
 // maintenance of partitions, even if it follows no other migration.
-func (m *member) rereads() bool { return m.copied == nil && m.Replayable() && !m.session.separate }
+func (m *member) rereads() bool { return m.copied == nil && m.Replayable() }
 
 // recoversBySnapshot reports whether a verdict of judgeTable has the table read again, and does not stand.
 func (m *member) recoversBySnapshot(v connectors.Verdict) bool { return m.Follows() && !v.Reversible }

@@ -32,7 +32,7 @@ type commit struct {
 	Time int64 `json:"time,omitempty"` // 0 if there is no transaction, but only the place since which there was none
 }
 
-// anyTime is the time of a commit whose position, from an earlier release, lacks it.
+// anyTime is the time of a commit whose position lacks it.
 const anyTime = -1
 
 func (s *session) identify(ctx context.Context) error {

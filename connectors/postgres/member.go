@@ -56,7 +56,7 @@ func (m *member) setFacts(ctx context.Context, likely *facts) error {
 	if isPublicationOf(s.slotName, was.PublicationName) && likely.table != nil && likely.table.OID == was.Table {
 		return nil // although the table's name or the option changes may have been edited since
 	}
-	name, err := m.choosePublication(ctx, s.catalog, s.slotName, s.separate)
+	name, err := m.choosePublication(ctx, s.catalog, s.slotName)
 	if err == nil && name != likely.publicationName {
 		m.facts, err = m.inspectTable(ctx, s.catalog, s.server, name)
 	}
@@ -85,8 +85,6 @@ func (m *member) beginRow(op capture.Op, time int64, commit lsn) {
 	m.pos.Offset++
 	if until := m.session.reader.until; until != nil {
 		r.Offset, r.Timestamp = min(r.Offset, until.Offset-1), until.Time
-	} else if m.session.separate && m.Mode != capture.AsTable {
-		r.Timestamp = time
 	}
 	m.chunk.Begin(r)
 }
@@ -99,6 +97,7 @@ func (m *member) catchUp() {
 		p.Commit = 0
 		p.Changes = 0
 		p.Others = 0
+		p.Mixed = 0
 	}
 	if p.Commit == 0 && p.LSN == s.begun { // also without a change, since the members that have one may be removed
 		p.Commit = s.begun

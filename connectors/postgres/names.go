@@ -44,11 +44,8 @@ func addressOf(t pg.Target) address {
 	}
 }
 
-// slotName returns the slot of the source's changefeed, or with separate the one that it has to itself.
-func (s *source) slotName(separate bool) string {
-	if separate {
-		return cmp.Or(s.temporary, s.slot, separateSlot(s.env.Pipeline, s.env.Node))
-	}
+// slotName returns the slot of the source's changefeed.
+func (s *source) slotName() string {
 	return cmp.Or(s.temporary, s.slot, sharedSlot(s.env.Pipeline, addressOf(s.Target)))
 }
 
@@ -57,7 +54,8 @@ func sharedSlot(pipeline string, a address) string {
 	return withChecksum(slotText("millrace_"+pipeline), pipeline+"/"+a.database+"/"+a.user, maxStem)
 }
 
-// separateSlot returns millrace_PIPELINE_SOURCE, with a checksum if that could stand for other names too.
+// separateSlot returns millrace_PIPELINE_SOURCE, with a checksum if that could stand for other names too. Release a2684968
+// gave each source such a slot, and a publication of the same name. A source reads that slot only if the pipeline names it.
 func separateSlot(pipeline, node string) string {
 	name := "millrace_" + pipeline + "_" + node
 	if slotPattern.MatchString(name) && !strings.Contains(pipeline, "_") {

@@ -25,13 +25,8 @@ func (l lsn) Covers(other lsn) bool { return l >= other }
 
 const maxLSN = ^lsn(0)
 
-// The versions of a position.
-const (
-	// separateVersion is that of a source with a slot to itself, as all had in earlier releases. It stamps rows
-	// with the server's times, and is Partial only within a transaction.
-	separateVersion = 1
-	sharedVersion   = 2
-)
+// positionVersion is the only one that a source reads. The engine's package migrate raises version 1.
+const positionVersion = 2
 
 // position is where a member resumes. It is stored as JSON, and its slices and maps are never modified.
 //
@@ -51,18 +46,19 @@ type position struct {
 	Commit  lsn    `json:"commit,omitempty"`  // of the transaction that has been read in part
 	Changes int64  `json:"changes,omitempty"` // how many of its changes
 	Others  int64  `json:"others,omitempty"`  // how many of those are not inserts
+	Mixed   lsn    `json:"mixed,omitempty"`   // Commit, if Changes also counts the kinds of change that the member skips, and Others may be unknown
 	Last    commit `json:"last,omitzero"`     // the last transaction with a change for the member; see history
 
 	Since    lsn    `json:"since,omitempty"`    // the stream fails if it reads an earlier commit with the member's publication
-	Ahead    lsn    `json:"ahead,omitempty"`    // of a snapshot by which an earlier release has rebuilt state, until the stream has passed it
+	Ahead    lsn    `json:"ahead,omitempty"`    // of a snapshot or a catalog that was read, until the stream has passed it
 	Accepted lsn    `json:"accepted,omitempty"` // the user has accepted that earlier changes can have other types
-	Retired  string `json:"retired,omitempty"`  // the separate slot that it has left, until that is dropped
+	Retired  string `json:"retired,omitempty"`  // the slot that it has left, until that is dropped
 
 	Snapshot bool                `json:"snapshot,omitempty"` // it is unfinished
 	Ranges   capture.Ranges[lsn] `json:"ranges,omitempty"`   // until the stream has passed them
 	Unkeyed  *unkeyedSnapshot    `json:"unkeyed,omitempty"`  // in place of Ranges, while it is unfinished
 
-	Padding padding `json:"padding,omitempty"`
+	Padding padding `json:"spaces,omitempty"`
 
 	capture.Following
 	Stale *stalePartitions `json:"stale,omitempty"`
@@ -73,14 +69,8 @@ func decodePosition(data []byte) (p position, err error) {
 	if data == nil {
 		return p, nil
 	}
-	if err := json.Unmarshal(data, &p); err != nil || p.Version != separateVersion && p.Version != sharedVersion {
+	if err := json.Unmarshal(data, &p); err != nil || p.Version != positionVersion {
 		return p, fmt.Errorf("the position is damaged, or was written by another connector or a later version: %.100q", data)
-	}
-	if p.Last.LSN == 0 { // an earlier release has not recorded it
-		p.Last.LSN = p.LSN
-		if p.Commit != 0 {
-			p.Last = commit{p.Commit, anyTime}
-		}
 	}
 	return p, nil
 }
@@ -99,12 +89,6 @@ func (p position) encodeWith(originJSON []byte) []byte {
 	return slices.Concat(data[:len(data)-1], []byte(`,"origin":`), originJSON, []byte("}"))
 }
 
-// isSeparate implements connectors.ChangefeedPlan.Separate.
-func isSeparate(data []byte) bool {
-	p, err := decodePosition(data)
-	return err == nil && p.Version == separateVersion
-}
-
 // lowestLSN returns 0 if one of the positions has not started.
 func lowestLSN(all []position) lsn {
 	lowest := maxLSN
@@ -120,6 +104,7 @@ func (p *position) moveTo(at lsn) {
 	p.Commit = 0
 	p.Changes = 0
 	p.Others = 0
+	p.Mixed = 0
 	p.Last = commit{LSN: at}
 	p.Ahead = 0
 	p.Since = min(p.Since, at)

@@ -46,7 +46,6 @@ type config struct {
 	capture.Declaration
 	selection *copysource.Selection // in place of that and Table, for a source of many tables
 
-	separate    bool // see separateVersion
 	only        bool // the user accepts that inheriting tables are not read
 	waiveToast  bool
 	slot        string // "" for the default
@@ -63,9 +62,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	plan := c.plan()
 	plan.Cleanup, plan.Leftovers = c.cleanup, c.leftovers
 	plan.Guarantee, plan.Condition = connectors.ExactlyOnce, "while the server keeps the replication slot"
-	if !c.separate {
-		plan.Changefeed = &connectors.ChangefeedPlan{Key: fmt.Sprintf("%q %s", addressOf(c.Target), c.slot), Open: openChangefeed, Claim: c.claim, Separate: isSeparate}
-	}
+	plan.Changefeed = &connectors.ChangefeedPlan{Key: fmt.Sprintf("%q %s", addressOf(c.Target), c.slot), Open: openChangefeed, Claim: c.claim}
 	return plan, nil
 }
 
@@ -75,7 +72,7 @@ func (c *config) plan() *connectors.SourcePlan {
 	}
 	return &connectors.SourcePlan{
 		Schema: c.Schema, Changes: c.Mode == capture.AsTable, ReplaysAhead: c.Replayable(), Check: c.check,
-		RowOptions: c.RowOptions("toast"), Outdated: c.outdated, Origin: c.origin(),
+		RowOptions: c.RowOptions("toast"), Origin: c.Follower(),
 		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			s := c.newSource(env, want)
@@ -85,14 +82,6 @@ func (c *config) plan() *connectors.SourcePlan {
 			return s, nil
 		},
 	}
-}
-
-// origin returns nil for a source with a slot of its own, whose stamps do not let it replace rows.
-func (c *config) origin() any {
-	if c.separate {
-		return nil
-	}
-	return c.Follower()
 }
 
 func newConfig(in connectors.SourceInput) (*config, error) {
@@ -111,7 +100,7 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 		}
 	}
 	get := in.Config.Get
-	c := &config{Target: target, Declaration: declared, selection: selection, separate: in.Separate && selection == nil, only: get("only").Bool,
+	c := &config{Target: target, Declaration: declared, selection: selection, only: get("only").Bool,
 		waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text,
 		warnedOfStandby: new(atomic.Bool)}
 	switch {

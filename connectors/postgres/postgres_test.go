@@ -96,7 +96,7 @@ func TestAnOutageIsReportedAndKeepsThePosition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reported, pos := make(outages), position{Version: separateVersion, LSN: 7, Last: commit{LSN: 7}}.encode()
+	reported, pos := make(outages), position{Version: positionVersion, LSN: 7, Last: commit{LSN: 7}}.encode()
 	src, _ := g.Nodes[0].Source.New(connectors.Env{}.WithService(reported), nil)
 	defer src.Close()
 	r, err := src.Open(t.Context(), connectors.Split{}, pos)

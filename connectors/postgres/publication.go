@@ -39,9 +39,9 @@ func (c *config) publishOptions(f *facts) string {
 
 // choosePublication returns the name of a source's publication, unless its position has one. A slot that the
 // pipeline names may have been prepared together with a publication of that name.
-func (c *config) choosePublication(ctx context.Context, conn *pg.Conn, slot string, separate bool) (string, error) {
-	if c.publication != "" || separate {
-		return cmp.Or(c.publication, slot), nil
+func (c *config) choosePublication(ctx context.Context, conn *pg.Conn, slot string) (string, error) {
+	if c.publication != "" {
+		return c.publication, nil
 	}
 	if slot == c.slot {
 		found, err := conn.Query(ctx, "SELECT FROM pg_publication_tables WHERE pubname = $1 AND schemaname = $2 AND tablename = $3", slot, c.Table.Schema, c.Table.Table)

@@ -15,9 +15,8 @@ import (
 // reader holds what one session leaves to the next.
 type reader struct {
 	*capture.Reader
-	sources  []*source
-	separate bool      // see separateVersion
-	until    *position // the pipeline's, if this is a replay
+	sources []*source
+	until   *position // the pipeline's, if this is a replay
 
 	sent      []position    // after the last stretch
 	from      lsn           // where a session has ended for errPublicationDue
@@ -36,7 +35,7 @@ func openChangefeed(ctx context.Context, members []connectors.Member) (connector
 	if err != nil {
 		return nil, err
 	}
-	r, err := newReader(sources, positions, false)
+	r, err := newReader(sources, positions)
 	if err != nil {
 		return nil, err
 	}
@@ -59,8 +58,8 @@ func decodeMembers(members []connectors.Member) (sources []*source, positions []
 	return sources, positions, nil
 }
 
-func newReader(sources []*source, at []position, separate bool) (r *reader, err error) {
-	r = &reader{sources: sources, separate: separate, sent: at}
+func newReader(sources []*source, at []position) (r *reader, err error) {
+	r = &reader{sources: sources, sent: at}
 	var members []capture.Member
 	for i, s := range sources {
 		members = append(members, capture.Member{Declaration: &s.Declaration, Env: s.env, Want: s.want, Position: at[i].encode()})
@@ -92,7 +91,7 @@ func (r *reader) commit(positions [][]byte) (err error) {
 }
 
 func (r *reader) runSession(ctx context.Context) error {
-	s := newSession(r.sources, r.sent, r.separate)
+	s := newSession(r.sources, r.sent)
 	s.reader = r
 	s.cursor = r.from
 	r.from = 0
@@ -124,5 +123,5 @@ func (r *reader) standing(at []position) (partial bool, clock int64) {
 	if !within && !stampOpen {
 		clock++
 	}
-	return within || partial && !r.separate && r.until == nil, clock
+	return within || partial && r.until == nil, clock
 }

@@ -19,11 +19,10 @@ var errStandby = connectors.Transient(errors.New("the server is a standby"))
 // session reads from its members' positions until its first error.
 type session struct {
 	members     []*member
-	ordinary    []*member   // the first of them: those that are sources of their own
-	databases   []*database // of the others
-	lead        *source     // the first database's or member's, through which it connects
-	reader      *reader     // nil in a visit
-	separate    bool
+	ordinary    []*member            // the first of them: those that are sources of their own
+	databases   []*database          // of the others
+	lead        *source              // the first database's or member's, through which it connects
+	reader      *reader              // nil in a visit
 	owner       connectors.Ownership // nil unless it is to read the slot
 	application string               // of its connections: the same for all workers of a pipeline, and for no others
 	slotName    string               // as positions have it
@@ -54,8 +53,8 @@ type session struct {
 	stopGuard func() // nil until a snapshot begins
 }
 
-func newSession(sources []*source, at []position, separate bool) *session {
-	s := &session{lead: sources[0], separate: separate}
+func newSession(sources []*source, at []position) *session {
+	s := &session{lead: sources[0]}
 	for i, src := range sources {
 		m := &member{source: src, session: s, index: i, pos: at[i], tuples: tuples{partial: partialIdentities{}}}
 		m.origin.Store(new(m.pos.Origin))
@@ -70,7 +69,7 @@ func newSession(sources []*source, at []position, separate bool) *session {
 		s.databases = slices.Compact(append(s.databases, m.copied.database))
 		s.lead = s.databases[0].source
 	}
-	s.slotName = s.lead.slotName(separate)
+	s.slotName = s.lead.slotName()
 	s.slot, s.application = s.slotName, s.slotName
 	return s
 }
@@ -133,10 +132,6 @@ func (s *session) open(ctx context.Context) (err error) {
 
 // nameConnections uses the first member's UID, unless the positions have that of an earlier one.
 func (s *session) nameConnections(uid string) {
-	s.application = "millrace " + uid
-	if s.separate {
-		return
-	}
 	for _, m := range s.members {
 		uid = cmp.Or(m.pos.Owner, uid)
 	}
@@ -203,7 +198,7 @@ func (s *session) establish(ctx context.Context) error {
 			p.Last = commit{LSN: p.LSN} // other transactions count now
 		}
 		m.follow(m.facts, m.origin.Load())
-		m.pos.Version = s.version()
+		m.pos.Version = positionVersion
 		m.start = m.pos.LSN
 		s.floor = min(s.floor, m.pos.LSN)
 	}
@@ -258,13 +253,6 @@ func (s *session) started() bool {
 
 func (s *session) temporary() bool { return s.lead.temporary != "" }
 
-func (s *session) version() int {
-	if s.separate {
-		return separateVersion
-	}
-	return sharedVersion
-}
-
 func (s *session) connect(ctx context.Context, replication bool) (*pg.Conn, error) {
 	return s.lead.connect(ctx, s.application, replication)
 }
@@ -282,9 +270,7 @@ func (s *session) worker(ctx context.Context) (conn *pg.Conn, err error) {
 // A table keeps the row with the latest stamp, and a join tells transactions apart by it. The server's times would
 // not do: they repeat and descend, and a snapshot learns its time only after its LSN.
 func (s *session) tick(time int64) {
-	if s.separate {
-		s.clock = max(s.clock, time)
-	} else if !s.withinTransaction() {
+	if !s.withinTransaction() {
 		s.clock = max(s.clock+1, time)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // splitPositions gives the chunks of a database's tables their positions. The shared one is that of the tables that
 // are furthest behind. A table needs its own only around a snapshot, or within a transaction that has changed it.
 func (s *session) splitPositions(d *database) {
-	shared := position{Version: sharedVersion, Time: s.clock, LSN: maxLSN, Since: maxLSN}
+	shared := position{Version: positionVersion, Time: s.clock, LSN: maxLSN, Since: maxLSN}
 	for _, m := range s.members {
 		if m.belongsTo(d) {
 			shared.Origin, shared.Owner = m.pos.Origin, m.pos.Owner

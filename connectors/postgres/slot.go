@@ -175,14 +175,14 @@ func (s *session) command(ctx context.Context, command string) ([]string, error)
 
 // claim implements connectors.ChangefeedPlan.Claim.
 func (c *config) claim(ctx context.Context, env connectors.Env) (claim string, err error) {
-	err = c.newSource(env, nil).visit(ctx, position{}, false, func(m *member) error {
+	err = c.newSource(env, nil).visit(ctx, position{}, func(m *member) error {
 		claim = "the replication slot " + m.session.slotName + " of the server " + m.session.history.system
 		return nil
 	})
 	return claim, err
 }
 
-// dropRetired drops the slot and the publication that the member had while it was separate. The position that
+// dropRetired drops the slot and the publication that the member had to itself; see separateSlot. The position that
 // no longer needs them is committed, since a reader was opened at it.
 func (m *member) dropRetired(ctx context.Context) {
 	name := m.pos.Retired

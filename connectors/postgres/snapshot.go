@@ -71,7 +71,7 @@ func (s *session) needsSnapshot() bool {
 // readSnapshot sends the rows after the position's last key.
 func (m *member) readSnapshot(ctx context.Context) (err error) {
 	s := m.session
-	if s.floor < s.snapshotAt && s.clock > 0 && m.Mode == capture.AsTable && !s.separate {
+	if s.floor < s.snapshotAt && s.clock > 0 && m.Mode == capture.AsTable {
 		s.tick(0) // the earlier transactions that follow keep their times
 	} else {
 		s.tick(s.snapshotTime)

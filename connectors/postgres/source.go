@@ -38,7 +38,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	return []connectors.Split{{ID: "changes"}}, nil
 }
 
-// Open implements connectors.Source, for a source that is read by itself. It does not wait for the server.
+// Open implements connectors.Source, as a changefeed of one member. It does not wait for the server.
 func (s *source) Open(ctx context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
 	at, err := decodePosition(pos)
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *source) Open(ctx context.Context, _ connectors.Split, pos []byte) (conn
 
 // readAlone returns a running reader. With until it is a replay.
 func (s *source) readAlone(ctx context.Context, at position, until *position) (connectors.Reader, error) {
-	r, err := newReader([]*source{s}, []position{at}, at.Version != sharedVersion)
+	r, err := newReader([]*source{s}, []position{at})
 	if err != nil {
 		return nil, err
 	}

@@ -221,7 +221,7 @@ func (s *stream) beginTransaction(ctx context.Context, c commit) error {
 
 // becameWhole reports whether the last stretch was Partial, and one that ends here would not be.
 func (s *stream) becameWhole() bool {
-	return s.reader.Partial() && !s.withinTransaction() && !s.awaitsCheck() && (s.separate || s.cursor >= s.wholeAt && s.snapshot == nil)
+	return s.reader.Partial() && !s.withinTransaction() && !s.awaitsCheck() && s.cursor >= s.wholeAt && s.snapshot == nil
 }
 
 // settle sends the stretch between transactions, if there is a reason to.

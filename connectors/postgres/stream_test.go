@@ -65,13 +65,13 @@ func newOffline(t testing.TB, m capture.Mode, at position, columns []columnar.Co
 		src.Key = []string{"id"}
 	}
 	src.env = src.env.WithService(connectorenv.RecordParts{"op"})
-	at.Version = sharedVersion
+	at.Version = positionVersion
 	at, _ = decodePosition(at.encode())
-	r, err := newReader([]*source{src}, []position{at}, false)
+	r, err := newReader([]*source{src}, []position{at})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newSession(r.sources, r.sent, false)
+	s := newSession(r.sources, r.sent)
 	only := s.members[0]
 	s.reader, s.server, s.floor = r, &facts{}, at.LSN
 	only.facts, only.fields, only.key = &facts{table: &pg.Table{OID: recordedTable}}, fields, []int{0}
@@ -219,8 +219,8 @@ func TestTheStreamMustLeadToThePosition(t *testing.T) {
 		"a missing commit":             {position{LSN: first.LSN, Last: commit{7, 1}}, true},
 		"a further commit":             {position{LSN: second.LSN + 1, Last: first}, true},
 		"a commit after the snapshot":  {position{LSN: second.LSN, Last: commit{LSN: 7}}, true},
-		"an earlier release's part":    {position{LSN: 7, Commit: first.LSN, Changes: 1}, false},
-		"another than that part's own": {position{Commit: 7, Changes: 1}, true},
+		"a part without its time":      {position{LSN: 7, Commit: first.LSN, Changes: 1, Last: commit{first.LSN, anyTime}}, false},
+		"another than that part's own": {position{Commit: 7, Changes: 1, Last: commit{7, anyTime}}, true},
 	} {
 		o := newRecorded(t, capture.AsTable, c.at)
 		err := o.feed(t.Context(), recorded(t), false)

@@ -30,7 +30,7 @@ type tuples struct {
 func (m *member) take(ctx context.Context, msg *message, in commit) error {
 	p, wanted := &m.pos, m.Mode != capture.InsertsOnly || msg.kind == kindInsert
 	switch {
-	case !wanted && !m.session.separate: // it may be there for another member, so it must not count
+	case !wanted && in.LSN != p.Mixed: // it may be there for another member, so it must not count
 		return nil
 	case in.LSN < p.LSN && in.LSN > p.Last.LSN && wanted:
 		return m.session.diverged(ctx, in.LSN)
@@ -101,7 +101,7 @@ func (m *member) reloadLabels(ctx context.Context, msg *message) error {
 // been edited since, and only inserts count under all its values.
 func (m *member) hasReadNext() bool {
 	p := &m.pos
-	if m.session.separate {
+	if p.Mixed == p.Commit {
 		return m.changes < p.Changes
 	}
 	return m.inserts < p.Changes-p.Others || m.Mode != capture.InsertsOnly && m.changes < p.Changes

@@ -36,7 +36,7 @@ func (m *member) verdict() connectors.Verdict {
 	if !v.Broken && !m.Follows() && m.hasNewOrder() {
 		return capture.KeyChanged
 	}
-	return v
+	return cmp.Or(v, m.doubtPadding())
 }
 
 // hasNewOrder reports whether the key has changed while the position still relies on the order of its snapshot.

@@ -19,6 +19,7 @@ var steps = []func(context.Context, *Pipeline) error{
 	fillLedgers,
 
 	// Positions and marks of sources.
+	raisePostgresPositions,
 
 	// State that was built under other rules.
 
