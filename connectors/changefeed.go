@@ -18,10 +18,6 @@ type ChangefeedPlan struct {
 	// replication slot s of the server 7301". Two changefeeds of a pipeline with the same claim are refused.
 	// It returns ErrTransient in an outage.
 	Claim func(ctx context.Context, env Env) (string, error)
-	// Separate, if set, recognizes the position of a source that was read by itself, as an earlier release did.
-	// The pipeline is then planned again with SourceInput.Separate, except for a rewind of tables to their beginning:
-	// Continuity.Renew must turn such a position into that of a member.
-	Separate func(position []byte) bool
 }
 
 // Member is a source of a changefeed that is opened.

@@ -91,8 +91,6 @@ type SourceInput struct {
 	Key   []string // the table's key columns; nil for a stream
 	// History is set if the source holds every change since the table was created.
 	History bool
-	// Separate asks for a plan without a Changefeed; see ChangefeedPlan.Separate.
-	Separate bool
 }
 
 // Format is a codec with its options, as the common key `format` gives it.
@@ -125,10 +123,6 @@ type SourcePlan struct {
 	// RowOptions names the options that, like those of a format, decide which rows the same data becomes.
 	// After an edit of one, state can be rebuilt.
 	RowOptions []string
-	// Outdated, if set, recognizes a position from which the source reads rows in an earlier release's way, since the
-	// state holds them so. It returns the same place under today's rules, and the old way in words; otherwise nil.
-	// A rebuild of all state behind the source continues from the renewed position.
-	Outdated func(position []byte) (renewed []byte, how string)
 	// Continuity, if set, notices changes of the other side, and continues after them.
 	Continuity *Continuity
 	// Origin optionally describes what the source reads. Its type is the connector's own;

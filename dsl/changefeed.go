@@ -25,21 +25,6 @@ func (g *Graph) Changefeeds() (all []Changefeed) {
 	return all
 }
 
-// WithChangefeeds returns the same pipeline with its changefeeds, or with each source read by itself, as
-// earlier releases did.
-func (g *Graph) WithChangefeeds(on bool) (*Graph, error) {
-	rules := g.rules
-	rules.separate = !on
-	if rules == g.rules || g.withLegacy == nil {
-		return g, nil
-	}
-	other, err := g.reparse(rules)
-	if err == nil {
-		other.Name, other.Options = g.Name, g.Options
-	}
-	return other, err
-}
-
 // TakesWholeTransactions reports whether n is an atomic sink behind exactly one changefeed.
 func (n *Node) TakesWholeTransactions() bool { return n.isAtomic() && len(changefeedsBefore(n)) == 1 }
 

@@ -32,9 +32,7 @@ func parseShop(t *testing.T, rest string) *dsl.Graph {
 		Name: "database", Fields: []spec.Field{{Name: "name", Type: spec.String, Primary: true}},
 		Plan: func(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			p := &connectors.SourcePlan{Schema: in.Schema, New: func(connectors.Env, []string) (connectors.Source, error) { return nil, nil }}
-			if !in.Separate {
-				p.Changefeed = &connectors.ChangefeedPlan{Key: in.Config.Get("name").Text}
-			}
+			p.Changefeed = &connectors.ChangefeedPlan{Key: in.Config.Get("name").Text}
 			return p, nil
 		},
 	})
@@ -84,9 +82,6 @@ sinks:
 `)
 		if warns := strings.Contains(fmt.Sprint(dsl.Lint(g)), "[join-commit]"); byCommit(g) != want.byCommit || warns != want.warns {
 			t.Errorf("%s: by commit: %t, warns: %t", from, byCommit(g), warns)
-		}
-		if separate, err := g.WithChangefeeds(false); err != nil || byCommit(separate) {
-			t.Errorf("%s: separate sources are joined by commit, or %v", from, err)
 		}
 	}
 }

@@ -35,10 +35,9 @@ type Legacy struct {
 	// ZonedLocalText lets a query fail to format a timestamp without time zone that the pipeline's zone skips.
 	ZonedLocalText bool
 
-	separate bool                           // see Graph.WithChangefeeds
-	late     *map[string]operator.LateCalls // see Graph.WithLateCalls; a pointer keeps Legacy comparable
-	narrow   *[]string                      // see Graph.WithNarrowJoins
-	windows  *map[string]string             // see Graph.WithWindowOrder
+	late    *map[string]operator.LateCalls // see Graph.WithLateCalls; a pointer keeps Legacy comparable
+	narrow  *[]string                      // see Graph.WithNarrowJoins
+	windows *map[string]string             // see Graph.WithWindowOrder
 
 	integers    *[]string // see Graph.WithIntegerQueries
 	allIntegers bool      // that rule holds for every query
@@ -47,10 +46,10 @@ type Legacy struct {
 // WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
 // the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
-	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate, late: g.rules.late, narrow: g.rules.narrow, integers: g.rules.integers, windows: g.rules.windows}) {
+	if g.withLegacy == nil || g.rules != (Legacy{late: g.rules.late, narrow: g.rules.narrow, integers: g.rules.integers, windows: g.rules.windows}) {
 		return nil
 	}
-	rules.separate, rules.late = g.rules.separate, g.rules.late
+	rules.late = g.rules.late
 	rules.narrow, rules.integers = g.rules.narrow, g.rules.integers
 	rules.windows = g.rules.windows
 	old, err := g.reparse(rules)

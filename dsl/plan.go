@@ -51,7 +51,7 @@ func (r *reader) planVerb(d *draft) {
 
 func (r *reader) planSource(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
-	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History, Separate: r.legacy.separate}
+	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History}
 	p, err := s.Plan(in)
 	if r.needsNoSchema(d, err) {
 		d.Format = connectors.Format{Name: "bytes", Default: true}

@@ -32,7 +32,7 @@ type (
 // PlanRewind reports what Rewind would do, or fails as it would. It requires only Graph and Cluster, changes
 // nothing, and is safe while the pipeline runs.
 func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan, err error) {
-	o.completeForRewind(ctx, to)
+	o.completeForRewind(ctx)
 	var repeating []*dsl.Node
 	err = o.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
 		plan, repeating, err = planRewind(ctx, s, last, upgrade.RewindRequest{To: to, AcceptGap: o.State.AcceptGap})
@@ -65,7 +65,7 @@ func planRewind(ctx context.Context, s *shard.Shard, last lastRun, q upgrade.Rew
 // service fails rows of that input. One commit switches to the new state and positions, so a failure leaves either all
 // new or all old. StateDir should be a temporary directory.
 func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
-	o.completeForRewind(ctx, to)
+	o.completeForRewind(ctx)
 	return o.asGuest(ctx, func(s *shard.Shard, _ lastRun) error {
 		h, err := newHold(ctx, o.Cluster, o.Graph.Name, orderOf(why))
 		if err != nil {

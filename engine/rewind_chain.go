@@ -124,7 +124,7 @@ func findChain(ctx context.Context, first Options, to time.Time, reader ReaderOp
 		if m.StateDir != "" {
 			m.StateDir = path.Join(m.StateDir, o.Graph.Name)
 		}
-		m.completeForRewind(ctx, to)
+		m.completeForRewind(ctx)
 		c.members = append(c.members, m)
 	}
 	return c, nil

@@ -105,7 +105,6 @@ type bankPosition struct {
 	Offset   int64 // of the next row
 	Snapshot int   // the commit of the table's snapshot, or -1
 	Left     int   // the rows of that snapshot that are unread
-	Separate bool
 }
 
 func bankPositionOf(data []byte) (p bankPosition) {
@@ -116,7 +115,7 @@ func bankPositionOf(data []byte) (p bankPosition) {
 func (p bankPosition) bytes() []byte { return must(json.Marshal(p)) }
 
 func planBankSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
-	p := &connectors.SourcePlan{Schema: in.Schema, Changes: in.Table, ReplaysAhead: in.Table, Continuity: bankContinuity(in.Separate)}
+	p := &connectors.SourcePlan{Schema: in.Schema, Changes: in.Table, ReplaysAhead: in.Table, Continuity: bankContinuity()}
 	p.New = func(env connectors.Env, _ []string) (connectors.Source, error) {
 		s := &bankSource{bankOf(env), env, in.Config.Get("table").Text, in}
 		if in.Table {
@@ -124,20 +123,17 @@ func planBankSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		}
 		return s, nil
 	}
-	if !in.Separate {
-		p.Changefeed = &connectors.ChangefeedPlan{
-			Key: in.Config.Get("address").Text,
-			Open: func(_ context.Context, m []connectors.Member) (connectors.ChangefeedReader, error) {
-				return openBank(m...), nil
-			},
-			Claim:    func(context.Context, connectors.Env) (string, error) { return "the bank's slot", nil },
-			Separate: func(position []byte) bool { return bankPositionOf(position).Separate },
-		}
+	p.Changefeed = &connectors.ChangefeedPlan{
+		Key: in.Config.Get("address").Text,
+		Open: func(_ context.Context, m []connectors.Member) (connectors.ChangefeedReader, error) {
+			return openBank(m...), nil
+		},
+		Claim: func(context.Context, connectors.Env) (string, error) { return "the bank's slot", nil },
 	}
 	return p, nil
 }
 
-func bankContinuity(separate bool) *connectors.Continuity {
+func bankContinuity() *connectors.Continuity {
 	return &connectors.Continuity{
 		Verify: func(_ context.Context, env connectors.Env, position []byte) (v connectors.Verdict, _ error) {
 			b := bankOf(env)
@@ -151,8 +147,8 @@ func bankContinuity(separate bool) *connectors.Continuity {
 		Renew: func(_ context.Context, env connectors.Env, position []byte) ([]byte, error) {
 			b, p := bankOf(env), bankPositionOf(position)
 			b.locked(func() {
-				if p.Slot != b.slot || p.Separate != separate {
-					p.Slot, p.Next, p.Separate = b.slot, len(b.log), separate
+				if p.Slot != b.slot {
+					p.Slot, p.Next = b.slot, len(b.log)
 				}
 			})
 			p.Left = 0
@@ -177,11 +173,8 @@ func (s *bankSource) Splits(context.Context) ([]connectors.Split, error) {
 	return []connectors.Split{{ID: "changes"}}, nil
 }
 
-func (s *bankSource) Open(_ context.Context, _ connectors.Split, position []byte) (connectors.Reader, error) {
-	if !s.in.Separate {
-		return nil, errors.New("a member is opened by itself")
-	}
-	return loneBankReader{bankReader: openBank(connectors.Member{Source: s, Position: position})}, nil
+func (s *bankSource) Open(context.Context, connectors.Split, []byte) (connectors.Reader, error) {
+	return nil, errors.New("a member is opened by itself")
 }
 
 func (s *bankSource) Close() error { return nil }
@@ -231,7 +224,7 @@ func (t bankTable) Replay(_ context.Context, _ connectors.Split, from, until []b
 		}
 		from = p.bytes()
 	}
-	return loneBankReader{openBank(connectors.Member{Source: t, Position: from}), true}, nil
+	return bankReplay{openBank(connectors.Member{Source: t, Position: from})}, nil
 }
 
 func (bankTable) Extent(context.Context, connectors.Split, []byte) (connectors.Extent, error) {
@@ -261,7 +254,7 @@ func openBank(members ...connectors.Member) *bankReader {
 	defer r.mu.Unlock()
 	for i, s := range r.members {
 		if p := &r.positions[i]; members[i].Position == nil {
-			if *p = (bankPosition{Slot: r.slot, Snapshot: -1, Separate: s.in.Separate}); s.in.Table && began {
+			if *p = (bankPosition{Slot: r.slot, Snapshot: -1}); s.in.Table && began {
 				s.snapshot(p, len(r.commits)-1)
 			} else if s.in.Table {
 				s.snapshot(p, 0)
@@ -339,14 +332,11 @@ func (*bankReader) Committed(context.Context, [][]byte) error { return nil }
 func (*bankReader) Original(int, int) []byte                  { return nil }
 func (*bankReader) Close() error                              { return nil }
 
-// A loneBankReader reads one table by itself.
-type loneBankReader struct {
-	*bankReader
-	replay bool
-}
+// A bankReplay reads the snapshot of one table.
+type bankReplay struct{ *bankReader }
 
-func (r loneBankReader) Read(ctx context.Context) (*connectors.Read, error) {
-	if r.replay && r.positions[0].Left == 0 {
+func (r bankReplay) Read(ctx context.Context) (*connectors.Read, error) {
+	if r.positions[0].Left == 0 {
 		return nil, io.EOF
 	}
 	all, err := r.bankReader.Read(ctx)
@@ -356,4 +346,4 @@ func (r loneBankReader) Read(ctx context.Context) (*connectors.Read, error) {
 	return all.Members[0], nil
 }
 
-func (loneBankReader) Committed(context.Context, []byte) error { return nil }
+func (bankReplay) Committed(context.Context, []byte) error { return nil }

@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,42 +42,6 @@ func TestLostSlotRebuildsAllMembers(t *testing.T) {
 		b.catchUp()
 		b.bank.commit(posting{table: "history", id: -1, k: 1}, posting{table: "history", id: -2, k: 2})
 		b.trade(3)
-		b.checkVersions()
-	})
-}
-
-func TestEarlierPipelineStaysSeparateUntilItIsRewound(t *testing.T) {
-	inBank(t, 1, 1, []bankQuery{withBranches}, func(b *banking) {
-		expectChangefeeds := func(n int) {
-			if got := len(engine.GraphForPositions(b.ctx, b.options()).Changefeeds()); got != n {
-				violated("the sources are read in the wrong way", "they form %d changefeeds, not %d", got, n)
-			}
-		}
-		o := b.options()
-		o.Graph, o.FS, o.StateDir = must(o.Graph.WithChangefeeds(false)), vfstest.NewMem(), "state"
-		tooEarly, earlier := b.newWorker(b.here), &worker{endless: true, link: newLink(nil), done: make(chan struct{}), pipeline: must(engine.Open(o))}
-		earlier.start()
-		earlier.awaitIdle()
-		check(earlier.stop())
-		tooEarly.start()
-		if tooEarly.awaitIdle(); !strings.Contains(fmt.Sprint(tooEarly.stop()), "start it again") {
-			violated("separate positions are merged", "the run returned %v", tooEarly.err)
-		}
-
-		b.ask(withBranches, copyOf("tellers"))
-		b.trade(3)
-		b.catchUp()
-		b.rewindToEarliest() // its worker could not follow
-		b.catchUp()
-		b.stop()
-		expectChangefeeds(0)
-
-		for _, target := range b.bank.targets {
-			target.versions = slices.Delete(target.versions, 0, len(target.versions)-1)
-		}
-		b.rewindToEarliest()
-		expectChangefeeds(1)
-		b.trade(5)
 		b.checkVersions()
 	})
 }

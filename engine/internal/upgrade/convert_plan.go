@@ -126,7 +126,7 @@ func (r *rebuildPlanner) planConversion(ctx context.Context, s *OperatorState, r
 		adds, s.conversion.added = false, nil
 	}
 	if (adds || requested) && !needsNulls && (s.Entries > 0 || plan.IsWindowTable(n)) {
-		u, err := r.unitOf(ctx, append(renewedSources(p.past, p.policy, n), n)...)
+		u, err := r.unitOf(ctx, n)
 		if err != nil {
 			return false, err
 		}

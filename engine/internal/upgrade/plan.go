@@ -101,9 +101,6 @@ func (p *planner) rebuildRequested(n *dsl.Node) bool {
 	if slices.Contains(p.policy.Drop, n.Name) {
 		return false
 	}
-	if renewedSources(p.past, p.policy, n) != nil {
-		return true
-	}
 	return p.policy.rebuilds(n.Name) || (p.past.interrupted(n) || p.includedBehind(n)) && !p.policy.drops(n.Name)
 }
 

@@ -177,7 +177,6 @@ func describeKept(p *planner, s *OperatorState, layout *statelayout.Stored) {
 // or "".
 func requestedStaleReason(p *planner, n *dsl.Node) string {
 	as := p.last.Names.Of(n)
-	renewed := renewedSources(p.past, p.policy, n)
 	switch {
 	case !p.rebuildRequested(n):
 		return ""
@@ -185,8 +184,6 @@ func requestedStaleReason(p *planner, n *dsl.Node) string {
 		return "it may lack rows that were lost between shards"
 	case plan.ReadsOnlyTables(n) && p.Recorded.Epoch.Fingerprints.IsAssumed(as):
 		return "an older Millrace built its state, and did not notice every edit"
-	case renewed != nil:
-		return fmt.Sprintf("source %s has read %s, as an earlier release did", renewed[0].Name, outdatedReading(p.past, renewed[0]))
 	case slices.Contains(p.policy.Rebuild, n.Name) && p.past.staleReason(n) == "" && p.last.Fingerprints.CodeMayDiffer(n):
 		return "its Go code or its settings may have changed"
 	case p.last.Fingerprints.MayHoldOldRows(n) && p.past.staleReason(n) == "":

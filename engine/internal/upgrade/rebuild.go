@@ -85,7 +85,6 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 	if err := renewed.addSnapshots(ctx, s, w.backfill.graph); err != nil {
 		return err
 	}
-	renewed.moveOutdated(s.Plan, w.backfill.graph.operators)
 	collecting := slices.DeleteFunc(slices.Clone(w.refreshes), func(r *refresh) bool { return !r.backfills || r.own != nil })
 	return w.run(ctx, s, w.backfill, collecting, renewed.bound, func(b *backfill) error {
 		if err := renewed.followReplays(b); err != nil {

@@ -73,7 +73,7 @@ func (r *rebuildPlanner) decideOperator(ctx context.Context, s *OperatorState) e
 			return err
 		}
 	}
-	u, err := r.unitOf(ctx, append(renewedSources(p.past, p.policy, n), n)...)
+	u, err := r.unitOf(ctx, n)
 	if err != nil {
 		return err
 	}

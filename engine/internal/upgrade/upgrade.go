@@ -209,9 +209,6 @@ func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*plan
 // the changelog, if the pipeline has never run or is unchanged. covered reports whether checkpoints hold the records
 // that the changelog has lost.
 func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.RecoveryScan) (bool, error)) (found []OperatorState, err error) {
-	if err := p.checkChangefeeds(); err != nil {
-		return nil, err
-	}
 	if err := p.checkIntegers(); err != nil {
 		return nil, err
 	}
@@ -412,7 +409,7 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 			return s.dropped && p.past.queryOf(s.Operator) == name || named(s.connector) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
 		})
 		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
-			return named(n) && (n.Kind == dsl.Source && renewedSources(p.past, p.policy, n) != nil || p.changesIntegers(n))
+			return named(n) && p.changesIntegers(n)
 		})
 		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
