@@ -11,7 +11,7 @@ import (
 //	1 byte   8       8     8     8    16      48 bytes  48 bytes each
 //
 // Numbers are big endian. A digest is length, sum and ending; only version 6 has it, and version 2 is the same without one.
-// An identity is read, inode, birthTime, mtime, head and tail; version 1 had no birthTime.
+// An identity is read, inode, birthTime, mtime, head and tail.
 // Legacy positions have 16 bytes, offset and line, and identify files by name.
 //
 // Version 3 covers all files of a tableSource; a stream source treats it as the start. Version 4 is
@@ -83,10 +83,6 @@ func (id identity) append(b []byte) []byte {
 }
 
 func parsePosition(b []byte) (position, error) {
-	size := identityBytes
-	if len(b) > 0 && b[0] == 1 {
-		size -= 8
-	}
 	rest, hasDigest := len(b)-positionFixed, len(b) > 0 && b[0] == digestVersion
 	if hasDigest {
 		rest -= digestBytes
@@ -97,7 +93,7 @@ func parsePosition(b []byte) (position, error) {
 	case len(b) == 16:
 		offset := int64(next(&b))
 		return position{offset: offset, file: identity{read: offset}, line: int64(next(&b)), old: true}, nil
-	case rest < size || rest%size != 0 || b[0] == 0 || b[0] > positionVersion && !hasDigest:
+	case rest < identityBytes || rest%identityBytes != 0 || b[0] != positionVersion && !hasDigest:
 		return position{}, fmt.Errorf("position %x is not a file position; was it written by a newer version?", b)
 	}
 	b = b[1:]
@@ -106,22 +102,15 @@ func parsePosition(b []byte) (position, error) {
 		length, sums := next(&b), next(&b)
 		p.digest = digest{int64(length), uint32(sums >> 32), uint32(sums)}
 	}
-	p.file = parseIdentity(&b, size)
+	p.file = parseIdentity(&b)
 	for len(b) > 0 {
-		p.past = append(p.past, parseIdentity(&b, size))
+		p.past = append(p.past, parseIdentity(&b))
 	}
 	return p, nil
 }
 
-func parseIdentity(b *[]byte, size int) identity {
-	id := identity{read: int64(next(b)), inode: next(b)}
-	if size == identityBytes {
-		id.birthTime = int64(next(b))
-	}
-	id.mtime = int64(next(b))
-	id.head = next(b)
-	id.tail = next(b)
-	return id
+func parseIdentity(b *[]byte) identity {
+	return identity{read: int64(next(b)), inode: next(b), birthTime: int64(next(b)), mtime: int64(next(b)), head: next(b), tail: next(b)}
 }
 
 // next consumes a uint64 from b.

@@ -483,13 +483,6 @@ func TestPositionBytes(t *testing.T) {
 	if got, err := parsePosition(summed.bytes()); err != nil || fmt.Sprint(got) != fmt.Sprint(summed) {
 		t.Errorf("%v came back as %v, %v", summed, got, err)
 	}
-	first := slices.Delete(at.bytes(), positionFixed+2*8, positionFixed+3*8) // as version 1 wrote it
-	first = slices.Delete(first, len(first)-4*8, len(first)-3*8)
-	first[0] = 1
-	at.file.birthTime, at.past[0].birthTime = 0, 0
-	if got, err := parsePosition(first); err != nil || fmt.Sprint(got) != fmt.Sprint(at) {
-		t.Errorf("%v came back from version 1 as %v, %v", at, got, err)
-	}
 	for n := 1; n < len(at.bytes()); n++ {
 		if _, err := parsePosition(at.bytes()[:n]); err == nil && n != 16 && n != positionFixed+identityBytes {
 			t.Errorf("%d bytes are a position", n)
