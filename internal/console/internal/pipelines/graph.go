@@ -151,13 +151,6 @@ func (r *run) port(edgeID string) (dsl.Edge, error) {
 	if i := slices.IndexFunc(r.edges, func(e edge) bool { return e.ID == edgeID }); i >= 0 {
 		return r.edges[i].port, nil
 	}
-	for _, n := range r.graph.Nodes { // earlier releases showed the edges of parts
-		for _, port := range slices.Concat(n.Inputs...) {
-			if dotted(nodeID(port.From), port.Port)+"~"+nodeID(n) == edgeID {
-				return port, nil
-			}
-		}
-	}
 	return dsl.Edge{}, api.Errorf(http.StatusNotFound, "pipeline %s has no edge %.200q; choose one from its graph", r.graph.Name, edgeID)
 }
 
