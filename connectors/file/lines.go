@@ -158,9 +158,9 @@ func (r *reader) head(text []byte, whole bool) (n int, ok bool, err error) {
 	return r.rows.Framer.Head(text, whole)
 }
 
-// lineStart moves a legacy position at the end of an unterminated line to the start of that line.
+// lineStart moves a position without an identity at the end of an unterminated line to the start of that line.
 func (r *reader) lineStart(at position) position {
-	if !at.old || r.in.form.Decoder != nil {
+	if !at.byName || r.in.form.Decoder != nil {
 		return at
 	}
 	before := make([]byte, min(at.offset, int64(r.source.maxLine)))

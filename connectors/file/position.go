@@ -12,7 +12,7 @@ import (
 //
 // Numbers are big endian. A digest is length, sum and ending; only version 6 has it, and version 2 is the same without one.
 // An identity is read, inode, birthTime, mtime, head and tail.
-// Legacy positions have 16 bytes, offset and line, and identify files by name.
+// Release ce40516 wrote 16 bytes, offset and line. Only the file can supply the rest, so its next reader does (ADR 63).
 //
 // Version 3 covers all files of a tableSource; a stream source treats it as the start. Version 4 is
 // a history followed by a position, and version 5 is a summary.
@@ -27,7 +27,7 @@ type position struct {
 	// past lists the split's finished files that still match the pattern under their new names.
 	past []identity
 
-	old bool // a legacy position: only file.read is set in the identity
+	byName bool // the file is whichever has the split's name: only file.read is set in the identity
 }
 
 const (
@@ -92,7 +92,7 @@ func parsePosition(b []byte) (position, error) {
 		return position{}, nil
 	case len(b) == 16:
 		offset := int64(next(&b))
-		return position{offset: offset, file: identity{read: offset}, line: int64(next(&b)), old: true}, nil
+		return position{offset: offset, file: identity{read: offset}, line: int64(next(&b)), byName: true}, nil
 	case rest < identityBytes || rest%identityBytes != 0 || b[0] != positionVersion && !hasDigest:
 		return position{}, fmt.Errorf("position %x is not a file position; was it written by a newer version?", b)
 	}

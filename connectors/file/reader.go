@@ -63,12 +63,12 @@ func (r *reader) start(at position) error {
 		return errors.New("is a directory: name a file, or a pattern such as DIR/*.log")
 	case err == nil && !info.Mode().IsRegular():
 		return r.startPipe(info, at)
-	case at.old && err == nil:
-		return r.startOld(at)
+	case at.byName && err == nil:
+		return r.startByName(at)
 	case err != nil && r.source.pattern && r.path == r.source.target:
 		r.source.logger.Warn("no matching file has new data", "path", r.path, "waiting", r.source.follow)
 		return nil
-	case at.file == identity{} || at.old:
+	case at.file == identity{} || at.byName:
 		if inode, left := r.source.leftUnread(r.path, info); left {
 			return r.startLeft(inode, err == nil)
 		}
@@ -154,8 +154,8 @@ func (r *reader) startPipe(info fs.FileInfo, at position) error {
 	return r.begin(&input{content: p, path: r.path, info: info}, at)
 }
 
-// startOld resumes from a legacy position. If the file is too short, it counts as a new one.
-func (r *reader) startOld(at position) error {
+// startByName resumes from a position without an identity. If the file is too short, it counts as a new one.
+func (r *reader) startByName(at position) error {
 	in, err := openInput(r.path)
 	if err != nil {
 		return err

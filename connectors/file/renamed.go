@@ -132,7 +132,7 @@ func indexSplits(splits map[string]position) *splitIndex {
 			c.paths[path] = append(c.paths[path], id)
 		}
 		switch {
-		case at.old || at.file.read == 0:
+		case at.byName || at.file.read == 0:
 		case at.file.short():
 			c.inodes[at.file.inode] = append(c.inodes[at.file.inode], id)
 			c.mtimes[at.file.mtime] = append(c.mtimes[at.file.mtime], id)

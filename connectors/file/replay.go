@@ -108,7 +108,7 @@ func replayed(path string, until []byte) (history, error) {
 // locate finds a file with the text that was read at path up to end. Unlike find, it accepts any
 // copy, because nothing after end is read.
 func (f *folder) locate(path string, end position) (string, bool) {
-	if end.old {
+	if end.byName {
 		return path, end.offset > 0 && f.hasMore(path, position{offset: end.offset - 1})
 	}
 	if found, ok := f.find(path, end.file); ok {
@@ -186,7 +186,7 @@ func (r *replayReader) enter(end position) error {
 	alone.follow = false
 	r.file = &reader{source: alone, path: r.path, parts: lake.NewParts(r.source.record, r.path), textReader: textReader{in: in}, maxRows: batchRows}
 	r.file.pos = columnar.Positions{Source: alone.name, Split: r.path, Partition: r.partition}
-	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.old && head != end.file.head {
+	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.byName && head != end.file.head {
 		return errRotated
 	}
 	if _, err := in.detectForm(false, alone.encoding); err != nil {

@@ -89,7 +89,7 @@ func (r *reader) enterAtPath(files *folder, from string, past []identity) error 
 	if err != nil {
 		return err
 	}
-	if at.file.read == 0 || at.old || r.finding || r.source.rescans || from != "" && isRotation(r.path, from) {
+	if at.file.read == 0 || at.byName || r.finding || r.source.rescans || from != "" && isRotation(r.path, from) {
 		return r.switchTo(files, r.path, past)
 	}
 	in, err := files.open(r.path)

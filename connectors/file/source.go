@@ -242,7 +242,7 @@ func (s *source) unread(matches []match) []string {
 		if _, open := claims[split]; open || listed(split) || split == s.target {
 			continue
 		}
-		if at := committed.of(split); !at.old && s.hasMore(split, at, folders(split)) {
+		if at := committed.of(split); !at.byName && s.hasMore(split, at, folders(split)) {
 			others[split] = true
 		} else {
 			missing[split] = true
@@ -330,7 +330,7 @@ func (s *source) holdersOf(matches []match, folders func(string) *folder) map[st
 		} else if paused[split] != nil {
 			at = paused.of(split)
 		}
-		if i, matched := findMatch(matches, split); matched && (at.old || matches[i].inode == at.file.inode && matches[i].mtime() == at.file.mtime) {
+		if i, matched := findMatch(matches, split); matched && (at.byName || matches[i].inode == at.file.inode && matches[i].mtime() == at.file.mtime) {
 			inPlace[i] = true
 		} else if at.file != (identity{}) {
 			path, ok := files.find(split, at.file)

@@ -212,7 +212,7 @@ func (t *textReader) compare(f *os.File) error {
 // here returns the current position, with an identity that includes the bytes read ahead.
 func (t *textReader) here() position {
 	p := t.at
-	p.old, p.file = false, t.identity()
+	p.byName, p.file = false, t.identity()
 	p.digest = t.digest
 	p.digest.ending = crc32.ChecksumIEEE(lastOf(t.recent, int(endingLength(t.ahead))))
 	return p

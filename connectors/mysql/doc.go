@@ -39,7 +39,7 @@
 //
 // # Tests
 //
-// The tests here cover positions, also those of earlier releases, and types, partitions and altered tables.
+// The tests here cover positions, also those of a kept archive, and types, partitions and altered tables.
 // conformance/mysql tests the source against MariaDB and MySQL, and conformance/database tests the copy of a whole
 // database. conformance/binlog tests the connection and the decoding of events.
 package mysql

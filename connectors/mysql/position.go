@@ -27,7 +27,7 @@ type position struct {
 	Read binlog.Set `json:"read"`
 	// Begun counts the changes of a transaction that has been read in part. A replica can send others before its rest.
 	Begun map[string]int64 `json:"begun,omitempty"`
-	Ahead binlog.Set       `json:"ahead,omitzero"` // Begun, and the snapshot of an earlier release's rebuild, until the stream has passed them
+	Ahead binlog.Set       `json:"ahead,omitzero"` // Begun, and what a snapshot or the catalog has shown, until the stream has passed them
 
 	Accepted binlog.Set `json:"accepted,omitzero"` // the user has accepted that these may be unreadable
 	Known    binlog.Set `json:"known,omitzero"`    // see database

@@ -15,8 +15,8 @@ import (
 const (
 	createMarkersSQL = `CREATE TABLE IF NOT EXISTS %s (outbox uuid, writer integer, pipeline text NOT NULL, target text NOT NULL, ` +
 		`delivered bigint NOT NULL, rejected text NOT NULL DEFAULT 'null', updated timestamptz NOT NULL DEFAULT now(), relation regclass, PRIMARY KEY (outbox, writer));`
-	// A regclass follows its table through a dump and restore, but not through a drop and create. Earlier
-	// releases did not have the column, and not every user can add it.
+	// A regclass follows its table through a dump and restore, but not through a drop and create. A table
+	// can lack the column; see addRelation.
 	addRelationSQL    = `ALTER TABLE %s ADD COLUMN IF NOT EXISTS relation regclass;`
 	markedRelationSQL = `pg_catalog.to_jsonb(m)->>'relation'`
 	setRelationSQL    = `UPDATE %s SET relation = $3 WHERE outbox = $1 AND writer = $2`
@@ -66,7 +66,7 @@ func (s *session) MoveMarker(ctx context.Context, d connectors.Delivery, o sqlsi
 	return err
 }
 
-// addRelation adds that column to the markers of an earlier release, and reports whether it could.
+// addRelation adds that column to the markers of an earlier release, and reports whether it could: not every user can.
 func (s *session) addRelation(ctx context.Context, conn *pg.Conn) (bool, error) {
 	alter := fmt.Sprintf(addRelationSQL, s.markers().SQL())
 	err := conn.Run(ctx, "SET LOCAL lock_timeout = '1s'; "+alter)

@@ -23,7 +23,7 @@ const unboundedPartition = "a partition has come, gone or changed, and its bound
 // partitioning is what an origin or a definition records of a table's partitions.
 type partitioning struct {
 	Partitions map[uint32]string `json:"partitions,omitempty"` // see partition.Version
-	Bounds     map[uint32]bounds `json:"bounds,omitempty"`     // earlier releases did not record them
+	Bounds     map[uint32]bounds `json:"bounds,omitempty"`     // a partition without an entry can have any rows
 }
 
 func (f *facts) partitioning() partitioning {
@@ -77,7 +77,7 @@ func (m *member) notePartitions() string {
 	p, f := &m.pos, m.facts
 	if p.Origin.Partitions != nil {
 		p.Stale = p.Stale.with(f.staleSince(p.Origin.partitioning))
-	} else if f.table.Kind == 'p' && p.Origin.Files != f.files() { // it had none, or an earlier release has not recorded them
+	} else if f.table.Kind == 'p' && p.Origin.Files != f.files() { // it had none, or the origin lacks them
 		return "its partitions have changed"
 	}
 	return m.judgeStale()

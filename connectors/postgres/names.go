@@ -54,8 +54,9 @@ func sharedSlot(pipeline string, a address) string {
 	return withChecksum(slotText("millrace_"+pipeline), pipeline+"/"+a.database+"/"+a.user, maxStem)
 }
 
-// separateSlot returns millrace_PIPELINE_SOURCE, with a checksum if that could stand for other names too. Release a2684968
-// gave each source such a slot, and a publication of the same name. A source reads that slot only if the pipeline names it.
+// separateSlot returns millrace_PIPELINE_SOURCE, with a checksum if that could stand for other names too.
+// Release a2684968 gave each source such a slot, and a publication of the same name. They remain on the server, but a
+// source reads them only if the pipeline names the slot.
 func separateSlot(pipeline, node string) string {
 	name := "millrace_" + pipeline + "_" + node
 	if slotPattern.MatchString(name) && !strings.Contains(pipeline, "_") {

@@ -20,7 +20,7 @@ type origin struct {
 	Columns     map[string]string `json:"columns"`     // see columnIdentity
 	Key         []string          `json:"key"`         // the primary key
 
-	// Earlier releases did not record the rest.
+	// Any of the rest can be missing in an origin of an earlier release. Only the server has them, so the next session adds them.
 	PublicationName    string            `json:"publication_name,omitempty"`
 	PublicationVersion string            `json:"publication_version,omitempty"`
 	AllChanges         bool              `json:"all_changes,omitempty"` // the source reads more than inserts
@@ -55,7 +55,7 @@ func anyContinues(before, now []keyIndex) bool {
 type labels struct {
 	Count    int    `json:"count"`
 	Checksum string `json:"checksum"`
-	Versions string `json:"versions,omitempty"` // a checksum of pg.Column.LabelVersions; earlier releases did not record it
+	Versions string `json:"versions,omitempty"` // a checksum of pg.Column.LabelVersions, if it was recorded
 }
 
 func labelsOf(c pg.Column) labels { return firstLabels(c, len(c.Labels)) }
@@ -80,7 +80,7 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 	o := &origin{
 		System: s.history.system, Timeline: s.history.timeline, Slot: s.slotName, Table: f.table.OID, Key: f.table.Key,
 		Publication: f.publication.Identity, PublicationName: f.publicationName, PublicationVersion: f.publication.Version,
-		AllChanges: m.Mode != capture.InsertsOnly, NoSnapshot: !m.Snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
+		AllChanges: m.Mode != capture.InsertsOnly, NoSnapshot: !m.Snapshot && (was.NoSnapshot || was.isPartial()), Files: f.files(), Zone: m.keyZone(f),
 		KeyIndexes: m.keyIndexes(f),
 		Columns:    map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
 		Nested: map[string]string{}, NestedLabels: map[string]labels{}, partitioning: f.partitioning(),
@@ -105,8 +105,8 @@ func (m *member) originOf(f *facts, was *origin) *origin {
 	return o
 }
 
-// isOutdated reports whether the origin is zero, or from an earlier release.
-func (o *origin) isOutdated() bool { return o.Files == "" }
+// isPartial reports whether the origin lacks PublicationName and all fields after it.
+func (o *origin) isPartial() bool { return o.Files == "" }
 
 func (o *origin) encode() []byte {
 	data, _ := json.Marshal(o) // it holds only strings and numbers

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
-// padding tells whether a source keeps the spaces that fill a char(n). SQL ignores them, so a source drops them. Release
-// a2684968 did not, and its state can have such a value as a key, which later rows without the spaces would miss.
-// So a source that has read spaces keeps them until its table is read again (ADR 63).
+// padding tells whether a source keeps the spaces that fill a char(n). SQL ignores them, so a source drops them.
+// Release a2684968 did not, and its state can have such a value as a key, which later rows without the spaces would
+// miss. So a source that has read spaces keeps them until its table is read again (ADR 63).
 type padding string
 
 const (

@@ -194,7 +194,7 @@ func (s *session) establish(ctx context.Context) error {
 			p.moveTo(at)
 		case p.Snapshot && len(p.Ranges) == 0 && p.Unkeyed == nil:
 			p.moveTo(at)
-		case !p.Origin.isOutdated() && p.Origin.AllChanges != (m.Mode != capture.InsertsOnly):
+		case !p.Origin.isPartial() && p.Origin.AllChanges != (m.Mode != capture.InsertsOnly):
 			p.Last = commit{LSN: p.LSN} // other transactions count now
 		}
 		m.follow(m.facts, m.origin.Load())

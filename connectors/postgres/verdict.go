@@ -88,7 +88,7 @@ func (m *member) judgeTable(f *facts, o *origin) connectors.Verdict {
 		return capture.Reversible("the source has been reading the publication %s, not %s", o.PublicationName, f.publicationName)
 	case f.publication == nil || f.publication.Identity != o.Publication:
 		v := capture.Broken("the publication %s was dropped or replaced, or the table was removed from it%s", f.publicationName, m.publicationFix(f))
-		v.Reversible = o.isOutdated() // the pipeline may name another
+		v.Reversible = o.isPartial() // the pipeline may name another
 		return v
 	case m.narrowed(f, o):
 		return capture.Broken("the publication %s was altered to omit changes of %v%s", f.publicationName, m.Table, m.publicationFix(f))
@@ -112,7 +112,7 @@ func (m *member) narrowed(f *facts, o *origin) bool {
 	omitted := func(name string) bool {
 		return o.Columns[name] != "" && f.table.Column(name) != nil && !slices.Contains(p.Columns, name)
 	}
-	needsRest := m.Mode != capture.InsertsOnly && (o.AllChanges || o.isOutdated() && m.Mode == capture.AsTable)
+	needsRest := m.Mode != capture.InsertsOnly && (o.AllChanges || o.isPartial() && m.Mode == capture.AsTable)
 	return !p.Inserts || p.Filtered || !p.Rest && needsRest || slices.ContainsFunc(m.NeededNames(), omitted)
 }
 

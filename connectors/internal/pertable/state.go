@@ -48,7 +48,7 @@ func ParseState(text string) (State, error) {
 	case s.Version == 0:
 		return State{}, nil
 	case s.Version != stateVersion || err != nil || s.Source == nil:
-		return State{}, fmt.Errorf("its state of version %d is damaged, or of a later release; run that release, or drop the table", s.Version)
+		return State{}, fmt.Errorf("its state of version %d is damaged, or of a later release; upgrade Millrace, or drop the table", s.Version)
 	}
 	return s, nil
 }

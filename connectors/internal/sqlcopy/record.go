@@ -96,7 +96,7 @@ func (s *sink) loadRecords(ctx context.Context) error {
 	for _, row := range rows {
 		r := &record{id: row[0], saved: row[1]}
 		if json.Unmarshal([]byte(r.saved), r) != nil || r.Version != recordVersion || r.Source == nil {
-			return fmt.Errorf("the row %q of %s is damaged, or from a later release; run that release, or delete the row", r.id, Name{s.home, RecordsTable})
+			return fmt.Errorf("the row %q of %s is damaged, or from a later release; upgrade Millrace, or delete the row", r.id, Name{s.home, RecordsTable})
 		}
 		s.records = append(s.records, r)
 	}

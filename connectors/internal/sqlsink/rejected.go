@@ -41,8 +41,8 @@ func (s *sink) finish(ctx context.Context, l *loader, d connectors.Delivery, fro
 	return slices.DeleteFunc(rejected, func(r Rejection) bool { return replaced[r.RowID] }), err
 }
 
-// writeRejected tries the rejected rows of a committed delivery again, since the table may have been corrected. An
-// earlier release has committed it, or a run in which they did not have to stop it.
+// writeRejected tries the rejected rows of a committed delivery again, since the table may have been corrected. The
+// delivery was committed by a run that such rows did not stop.
 //
 // A successor with another policy may have made dead letters of them, so a replaced worker must not. It confirms
 // its ownership while it holds the marker's lock: any later successor finds the outcome in the marker.

@@ -130,7 +130,7 @@ func lockInTurn(ctx context.Context, locker, reader *mysqlconn.Conn, tables []my
 	return nil
 }
 
-// lock first releases the connection's last lock, so it can be part of no deadlock.
+// lock gives up the connection's last lock before it waits, so it can be part of no deadlock.
 func lock(ctx context.Context, conn *mysqlconn.Conn, table mysqlconn.Name) error {
 	return conn.Run(ctx, "LOCK TABLES "+table.SQL()+" READ")
 }

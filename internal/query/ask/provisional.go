@@ -111,8 +111,8 @@ func (r *run) noteUnmatched() {
 	switch {
 	case r.dropping == nil || !r.topic.untagged || !r.dropping.unmatched():
 	case r.sink().Key == nil:
-		r.note("figures can be wrong: results that an earlier release wrote when its input ended are outdated, and can count twice; if the input is still whole, use " + r.rewindAll())
+		r.note("figures can be wrong: results that an earlier run wrote when its input ended are outdated, and can count twice; if the input is still whole, use " + r.rewindAll())
 	default:
-		r.note("results that an earlier release wrote when its input ended are outdated; each is left out only if its key was written again")
+		r.note("results that an earlier run wrote when its input ended are outdated; each is left out only if its key was written again")
 	}
 }

@@ -72,7 +72,7 @@ type Sink struct {
 	Lineage lineage.Columns `json:"lineage,omitempty"`
 	// Bounded is set if the input ends, which closes all windows.
 	Bounded bool `json:"bounded,omitzero"`
-	// Provisional makes the consoles of earlier releases warn. They ignore the headers, and know only the key.
+	// Provisional tells the clients of the console's API that the topic can hold outdated rows that no key reveals.
 	Provisional bool `json:"provisional,omitzero"`
 	// Tagged is set if its provisional records have a header, and Outdated records name those that no longer count.
 	Tagged bool `json:"tagged,omitzero"`

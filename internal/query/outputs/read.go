@@ -33,7 +33,7 @@ var (
 type unknownPipeline string
 
 func (name unknownPipeline) Error() string {
-	return fmt.Sprintf("pipeline %.100q has not run on this cluster, or only with an earlier release; see `millrace pipeline list`", string(name))
+	return fmt.Sprintf("pipeline %.100q has not run on this cluster, or has no status topic; see `millrace pipeline list`", string(name))
 }
 
 func (unknownPipeline) Unwrap() []error { return []error{ErrNone, client.ErrUnknownTopic} }
