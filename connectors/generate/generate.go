@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/naming"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -231,21 +232,15 @@ func (r *reader) due(ctx context.Context, left int64) (int64, error) {
 		return left, ctx.Err()
 	}
 	perSplit := float64(r.rate) / float64(r.splits)
-	for {
-		made := float64(r.row - r.first)
-		if n := int64(time.Since(r.began).Seconds()*perSplit - made); n > 0 {
-			return min(n, left), nil
-		}
-		next := time.Duration((made + 1) / perSplit * float64(time.Second))
-		select {
-		case <-time.After(min(next-time.Since(r.began), connectors.Linger)):
-			if next-time.Since(r.began) > 0 {
-				return 0, nil // the linger is over
-			}
-		case <-ctx.Done():
+	made := float64(r.row - r.first)
+	// The time alone decides whether the next row is due. At that very time, the count of due rows can round to none.
+	next := time.Duration((made + 1) / perSplit * float64(time.Second))
+	if early := next - time.Since(r.began); early > 0 {
+		if wait.For(ctx, min(early, connectors.Linger)) != nil || time.Since(r.began) < next {
 			return 0, ctx.Err()
 		}
 	}
+	return min(max(int64(time.Since(r.began).Seconds()*perSplit-made), 1), left), nil
 }
 
 // Committed implements connectors.Reader.

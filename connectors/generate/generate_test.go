@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
@@ -115,5 +117,20 @@ func TestDecimals(t *testing.T) {
 	}
 	if _, err := field(0, 1e14); err == nil {
 		t.Error("a price that no float64 holds exactly is accepted")
+	}
+}
+
+// A read woke exactly when its row was due, counted 0.999 rows, and waited for no time, again and again. Virtual time
+// does not move meanwhile, so the read never ended.
+func TestARowComesWhenItIsDue(t *testing.T) {
+	for _, rate := range []int64{3, 7, 10_000} {
+		synctest.Test(t, func(t *testing.T) {
+			s := testSource(rate, 1)
+			s.rate = rate
+			began := time.Now()
+			if rows := readAll(t, s, connectors.Split{}, false); int64(len(rows)) != rate || time.Since(began) != time.Second { // in virtual time
+				t.Errorf("rate %d: %d rows in %v", rate, len(rows), time.Since(began))
+			}
+		})
 	}
 }
