@@ -281,3 +281,23 @@ func TestTheRightsForLateRowsAreNamed(t *testing.T) {
 		t.Errorf("the topic has %q", kept)
 	}
 }
+
+// The warning advised a sink for late or misdated rows, though the file's sink of errors got them.
+func TestLateRowsAdviseNoSinkThatTheFileHas(t *testing.T) {
+	for name, times := range map[string][]int{"late": {0, 300_000, 1000}, "misdated": {900_000, 1000, 2000}} {
+		for file, want := range map[string]bool{minutesFile: true, withSink(minutesFile, "errors"): false} {
+			t.Run(fmt.Sprint(name, "/", want), func(t *testing.T) {
+				inSite(t, func(t *testing.T, s *site) {
+					for _, ms := range times {
+						s.addAt(ms)
+					}
+					w := s.start(file, Options{})
+					testwait.Until(t, "a loss", func() bool { return len(w.Stats().Losses) > 0 })
+					if text := w.Stats().Losses[0].Text; strings.Contains(text, "add a sink") != want || strings.Contains(text, "max_ahead") != (name == "misdated") {
+						t.Errorf("the warning is %q", text)
+					}
+				})
+			})
+		}
+	}
+}

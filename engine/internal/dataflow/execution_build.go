@@ -143,7 +143,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures, empty: b.empty, causes: b.env.Progress.Causes,
 	}}
 	c.lastBarrier.Store(columnar.MinTime)
-	c.late, c.reportLoss = lateRows{head: f.Head, idleLateness: &b.idleLateness, total: &b.env.Progress.LateRows, tally: &c.tally, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
+	c.late, c.reportLoss = lateRows{head: f.Head, idleLateness: &b.idleLateness, total: &b.env.Progress.LateRows, tally: &c.tally, plan: b.env.Plan}, b.env.Progress.LoseInEpoch
 	c.fails.tally, c.reportTally = &c.tally, b.env.Progress.CountInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Redrives

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators/columnar"
@@ -31,14 +32,14 @@ type lateRows struct {
 	head  *dsl.Node
 	total *atomic.Int64  // the shard's count of late rows
 	tally *monitor.Tally // its chain's
-	file  string         // the path of the pipeline's file
+	plan  *plan.Plan
 
 	idleLateness *idleLateness
 	split        *splitTask // the split that runs the chain, if idleLateness watches it; otherwise nil
 
 	batch []lateRow // the late rows of the batch that is passing through the chain
 	fates []string  // where the rows were late whose late port is not read, and what became of them
-	port  string    // the late port of the first such row
+	port  string    // the late port of the first such row, unless the file already handles it as an error row
 	sinks string    // see monitor.Loss.Sinks
 
 	rows, late int64        // all rows and late rows, since the chain was built
@@ -73,7 +74,9 @@ func (l *lateRows) add(at *dsl.Node, input int, b *columnar.Batch, rows, final [
 	l.final.add(at, b, final)
 	if fate != "" && !slices.Contains(l.fates, fate) {
 		l.fates = append(l.fates, fate)
-		l.port = cmp.Or(l.port, latePortOf(at, input))
+		if at.OnLate != dsl.RouteLate {
+			l.port = cmp.Or(l.port, latePortOf(at, input))
+		}
 	}
 	for _, i := range rows {
 		row := lateRow{at: at, id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, unread: fate != ""}
@@ -178,10 +181,10 @@ func (l *lateRows) loss() monitor.Lost {
 		lost.Text = "pipeline " + l.rewound + ", which writes the topic, has gone back in event time. If it was rewound, " +
 			"these rows repeat earlier ones, and others may have counted twice; to mend that, repeat its rewind with --downstream"
 	case l.afterIdle.rows > 0 && l.afterIdle.rows >= l.worst.late:
-		lost.Text, lost.Blamed = l.idleLateness.explain(l.afterIdle, l.file)
+		lost.Text, lost.Blamed = l.idleLateness.explain(l.afterIdle, l.plan.Graph.Path)
 		lost.Paused = true
 	case l.final.rows > 0 && (l.lost == 0 || l.worst.late < blameRows || l.final.rows >= l.worst.late):
-		lost.Text, lost.Blamed = l.final.explain(l.file), l.final.rows
+		lost.Text, lost.Blamed = l.final.explain(l.plan.Graph.Path), l.final.rows
 		subject = ""
 	case most || l.lost > 0 && l.worst.late >= blameRows:
 		lost.Text, lost.Blamed = l.explain(), l.worst.late
@@ -215,12 +218,16 @@ func (l *lateRows) explain() string {
 	if connector.LogTopic(l.head.Source) != "" {
 		unsorted += ", or set event_time in the pipeline that writes the topic, if one does"
 	}
-	rewind := shell.Rewind(cmp.Or(l.file, "FILE"), "earliest")
+	rewind := shell.Rewind(cmp.Or(l.plan.Graph.Path, "FILE"), "earliest")
 	if gap-l.head.EventTime.OutOfOrder < misdatedBy {
 		return fmt.Sprintf("%s. The rows are not sorted: %s; to count the late rows, then run %s", cause, unsorted, rewind)
 	}
 	limit := min(time.Hour, (gap / 2).Truncate(time.Second))
-	remedy := fmt.Sprintf("set `max_ahead: %s` in event_time and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then", spec.DurationText(limit))
+	remedy := fmt.Sprintf("set `max_ahead: %s` in event_time", spec.DurationText(limit))
+	if _, read := l.plan.ErrorRoute(l.head); !read {
+		remedy += " and add a sink with `from: errors` for such rows"
+	}
+	remedy += "; if the pipeline keeps its state, then"
 	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
 		remedy = "it may have passed max_ahead because no row followed it yet; to judge it again and count the late rows,"
 	}

@@ -8,6 +8,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -28,7 +29,7 @@ sinks:
 		t.Fatal(err)
 	}
 	for input, want := range []string{"from: pairs.left_late", "from: pairs.right_late"} {
-		l := lateRows{head: g.Nodes[input], total: new(atomic.Int64), tally: new(monitor.Tally), idleLateness: &idleLateness{}}
+		l := lateRows{head: g.Nodes[input], total: new(atomic.Int64), tally: new(monitor.Tally), idleLateness: &idleLateness{}, plan: &plan.Plan{Graph: g}}
 		b := &columnar.Batch{Rows: 3, EventTime: []int64{1, 2, 3}}
 		l.add(g.Nodes[2], input, b, []int32{0}, nil, "late at pairs")
 		l.endBatch(b)
