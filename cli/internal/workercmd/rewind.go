@@ -258,7 +258,7 @@ func (f *rewindFlags) printPlan(plan *engine.RewindPlan, title string) error {
 	if _, err := fmt.Fprintf(f.term, "%s:\n", title); err != nil {
 		return err
 	}
-	rows := [][]string{{"COMPONENT", "ROWS FOR STATE", "ROWS AGAIN", "WHAT HAPPENS"}}
+	rows := [][]string{{"COMPONENT", "OFFSETS FOR STATE", "OFFSETS AGAIN", "WHAT HAPPENS"}}
 	for _, e := range plan.Effects {
 		replayed, again := none, none
 		if e.Kind == "source" {

@@ -1,10 +1,14 @@
 package workercmd
 
 import (
+	"encoding/json"
+	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/engine"
 )
 
 func TestParseRewindTime(t *testing.T) {
@@ -24,5 +28,19 @@ func TestParseRewindTime(t *testing.T) {
 		if _, err := parseRewindTime(text, now, zone); !term.IsUsage(err) {
 			t.Errorf("%s gives %v", text, err)
 		}
+	}
+}
+
+// The preview called a topic's offsets rows, though they include transaction markers and aborted records.
+func TestRewindPreviewNamesOffsets(t *testing.T) {
+	var out strings.Builder
+	f := rewindFlags{target: &target{term: term.New(strings.NewReader(""), &out, io.Discard)}}
+	var plan engine.RewindPlan
+	if err := json.Unmarshal([]byte(`{"effects": [{"kind": "source", "name": "s", "replayed": 2, "rows": 40}]}`), &plan); err != nil {
+		t.Fatal(err)
+	}
+	err := f.printPlan(&plan, "A rewind")
+	if got := strings.Join(strings.Fields(out.String()), " "); err != nil || !strings.Contains(got, "OFFSETS FOR STATE OFFSETS AGAIN WHAT HAPPENS source s 2 40") {
+		t.Errorf("%v:\n%s", err, &out)
 	}
 }

@@ -48,7 +48,7 @@ func shardRows(p pipeview.Pipeline) [][]string {
 	for _, s := range p.Shards {
 		state, input = state+s.StatePartitions, input+s.InputPartitions
 	}
-	rows := [][]string{{"SHARD", "WORKER", "EPOCH", "STATE", "INPUT", "ROWS IN", "LAG", "BEHIND", "WATERMARK", "STANDBYS"}}
+	rows := [][]string{{"SHARD", "WORKER", "EPOCH", "STATE", "INPUT", "ROWS SINCE REBALANCE", "LAG", "BEHIND", "WATERMARK", "STANDBYS"}}
 	for _, s := range p.Shards {
 		stateShare := "all"
 		behind := none

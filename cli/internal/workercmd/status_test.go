@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/run/pipeview"
 )
 
 // After its worker was killed, status without flags failed, although list read the default brokers.
@@ -64,5 +66,15 @@ func TestStatusFallsBackToTheDefaultBrokers(t *testing.T) {
 		if _ = command.ExecuteContext(t.Context()); !strings.Contains(out.String(), c.want) {
 			t.Errorf("status %s lacks %q:\n%s", c.args, c.want, &out)
 		}
+	}
+}
+
+// The shards' ROWS IN did not add up to the pipeline's, since they begin again with each layout.
+func TestShardsSaySinceWhenTheyCount(t *testing.T) {
+	var p pipeview.Pipeline
+	p.Shards = []pipeview.Shard{{RowsIn: new(int64(7))}}
+	rows := shardRows(p)
+	if i := slices.Index(rows[0], "ROWS SINCE REBALANCE"); i < 0 || rows[1][i] != "7" {
+		t.Error(rows)
 	}
 }

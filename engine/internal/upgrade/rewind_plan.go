@@ -37,8 +37,8 @@ type RewindPlan struct {
 type RewindEffect struct {
 	Kind string `json:"kind"` // "source", "operator" or "sink"
 	Name string `json:"name"`
-	// Rows is about how many rows of a source the workers read again, and Replayed how many the rewind
-	// reads to rebuild the state.
+	// Rows is about how many offsets of a source the workers read again, and Replayed how many the rewind
+	// reads to rebuild the state. A topic can have fewer rows than offsets.
 	Rows     int64  `json:"rows,omitempty"`
 	Replayed int64  `json:"replayed,omitempty"`
 	Effect   string `json:"effect"`
