@@ -114,3 +114,50 @@ sinks: {o: {from: odd, topic: out}}
 		}
 	})
 }
+
+// The note on lost rows had a count of its own in the status topic, which a killed worker left short of the totals.
+func TestLostRowsAreCountedByTheTotals(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		file := minutesFile + "on_error: drop"
+		w := s.start(file, Options{})
+		s.addOneLate()
+		s.addText("bad")
+		s.expectLosses("s failed 1", "s late 1")
+		s.must(w.stop())
+		eachRecord(t, s.cluster, "p.pipeline-status", true, func(key, value string, _ bool) {
+			if strings.HasPrefix(key, "losses/") && strings.Contains(value, `"rows":1`) {
+				t.Errorf("the status topic counts too: %s", value)
+			}
+		})
+
+		s.must(s.client.DeleteTopics(t.Context(), "p.pipeline-status"))
+		s.start(file, Options{})
+		s.addAt(2000)
+		s.addText("bad")
+		s.expectLosses("s failed 2", "s late 2")
+	})
+}
+
+// The totals count what a rewind reads again, but a row that is lost again is still one lost row.
+func TestTotalsAfterARewind(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		file := minutesFile + "on_error: drop"
+		s.start(file, Options{})
+		s.addOneLate()
+		s.addText("bad")
+		expect := func(readings int64, inReplay ...string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			totals := s.expectState(StatusRunning).Totals
+			if c := totals.Pipeline(); c.In != 4*readings || c.Out != readings || c.Late != readings || c.Failed != readings || totals.Causes()[0].Rows != readings {
+				t.Fatalf("after %d readings: %+v", readings, totals)
+			}
+			s.expectLosses(append([]string{"s failed 1", "s late 1"}, inReplay...)...)
+		}
+		expect(1)
+		s.must(Rewind(t.Context(), s.options(file, Options{}), time.Time{}, PauseInfo{}))
+		expect(2)
+		s.must(Rewind(t.Context(), s.options(file, Options{}), trickleStart.Add(time.Hour), PauseInfo{})) // reads only for the state
+		expect(2, "s late_in_replay 1", "s replay 1")
+	})
+}

@@ -69,6 +69,8 @@ type Loss struct {
 	FirstEpoch uint64 `json:"first_epoch,omitzero"`
 	// Reread is set if a rewind may have had some of the rows read again. Rows is then only an upper bound.
 	Reread bool `json:"reread,omitzero"`
+	// InTotals is set if the pipeline's Totals count rows of this loss. The status topic leaves those out of Rows.
+	InTotals bool `json:"in_totals,omitzero"`
 }
 
 // String returns the node, the number of rows and the text.
@@ -111,6 +113,7 @@ func SumLosses(lists ...[]Loss) (sum []Loss) {
 			l.Oldest = slices.MinFunc([]time.Time{l.Oldest, was.Oldest}, time.Time.Compare)
 			l.Sinks = MergeNames(l.Sinks, was.Sinks)
 			l.FirstEpoch, l.Reread = min(l.FirstEpoch, was.FirstEpoch), l.Reread || was.Reread
+			l.InTotals = l.InTotals || was.InTotals
 			sum = sum[:n-1]
 		}
 		sum = append(sum, l)
@@ -145,7 +148,8 @@ type Lost struct {
 	Oldest time.Time // see Loss
 	Sinks  string    // likewise
 
-	epoch uint64 // 0 outside epochs
+	epoch    uint64 // 0 outside epochs
+	inTotals bool   // see OpenLosses
 }
 
 type lossKey struct {
@@ -156,7 +160,7 @@ type lossKey struct {
 // lossBook holds the losses of a worker's run.
 //
 // A warning for each batch would flood the log, and a counter alone is not seen. So each loss is logged once: at the end
-// of a bounded run, with its total, and otherwise when it begins. The status topic keeps the totals.
+// of a bounded run, with its total, and otherwise when it begins. The status topic and the Totals keep the sums.
 //
 //  1. A loss within an epoch counts when the epoch commits, so a row that is read again counts once.
 //  2. Failed rows are logged only if serious, since their policy asks to drop them.
@@ -169,8 +173,9 @@ type lossBook struct {
 
 type lossEntry struct {
 	Loss
-	blamed int64
-	paused bool
+	blamed       int64
+	paused       bool
+	rowsInTotals int64
 }
 
 // lossWarning identifies a warning about a loss, so that the warning is logged only once.
@@ -331,6 +336,9 @@ func (w *worker) addLoss(l Lost, now time.Time) *lossEntry {
 	e.Oldest = slices.MinFunc([]time.Time{l.Oldest, e.Oldest}, time.Time.Compare)
 	e.Sinks, e.FirstEpoch = MergeNames(e.Sinks, l.Sinks), min(e.FirstEpoch, l.epoch)
 	e.Rows, e.Last = e.Rows+l.Rows, now
+	if l.inTotals {
+		e.InTotals, e.rowsInTotals = true, e.rowsInTotals+l.Rows
+	}
 	if l.Kind != LossLate && l.Kind != LossFailed {
 		e.Serious = now
 	}
@@ -365,14 +373,21 @@ func (w *worker) logLossOnce(name lossWarning, l Loss) {
 	w.logger.Warn(l.String())
 }
 
-// Losses returns the run's losses, and a revision number that changes whenever the losses change.
-func (w *worker) Losses() (all []Loss, revision int64) {
+// LossesToReport returns the run's losses without the rows that the Totals count, and a revision number that changes
+// whenever the losses change.
+func (w *worker) LossesToReport() (all []Loss, revision int64) { return w.listLosses(false) }
+
+func (w *worker) listLosses(allRows bool) (all []Loss, revision int64) {
 	b := &w.losses
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.entries {
-		if e.Kind != LossLateKept && !ClockLossExpired(e.Loss, time.Now()) {
-			all = append(all, e.Loss)
+		l := e.Loss
+		if !allRows {
+			l.Rows -= e.rowsInTotals
+		}
+		if l.Kind != LossLateKept && !ClockLossExpired(l, time.Now()) {
+			all = append(all, l)
 		}
 	}
 	return SumLosses(all), b.revision

@@ -76,7 +76,7 @@ func (w *worker) sum() shardStats {
 	for _, k := range slices.Sorted(maps.Keys(shards))[1:] {
 		sum.add(shards[k].measure())
 	}
-	losses, _ := w.Losses()
+	losses, _ := w.listLosses(true)
 	sum.Losses = ShownLosses(losses)
 	return sum
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -11,7 +12,8 @@ import (
 
 // Totals counts the rows of a pipeline's committed epochs, over all its runs and workers. Each epoch stores the totals
 // in its own record, so they commit with the rows that they count. They never fall: a row that a rewind has read again
-// counts again. A Totals is replaced, never changed, and is nil if nothing is known.
+// counts again. Only the entry of a Loss goes, with that loss. A Totals is replaced, never changed, and is nil if nothing
+// is known.
 //
 // The keys are a stored format. Use the methods to read them:
 //
@@ -19,6 +21,7 @@ import (
 //	NODE        a node; a sink's is sink.NAME
 //	NODE>PORT   a port, unless it is the node's only one
 //	NODE:CAUSE  the rows that have failed for one cause, at a node of the file or in its parts
+//	!KIND!NODE  the late or failed rows of a Loss
 type Totals map[string]Count
 
 // Count is one entry of a Totals.
@@ -27,9 +30,13 @@ type Count struct {
 	Out    int64 `json:"out,omitzero"`
 	Late   int64 `json:"late,omitzero"`
 	Failed int64 `json:"failed,omitzero"`
-	// FirstMs is the Unix time at which a pipeline's counting began, and LastMs that of a cause's latest row.
+	// FirstMs is the Unix time at which a pipeline's counting began, and LastMs that of the latest row of a cause or a Loss.
 	FirstMs int64 `json:"first_ms,omitzero"`
 	LastMs  int64 `json:"last_ms,omitzero"`
+	// Only the entry of a Loss has these: its Rows, its Oldest in Unix microseconds, and its FirstEpoch.
+	Lost       int64  `json:"lost,omitzero"`
+	OldestUs   int64  `json:"oldest_us,omitzero"`
+	FirstEpoch uint64 `json:"first_epoch,omitzero"`
 }
 
 // Pipeline returns the rows that the sources have read, the sinks have got, and any node has refused. A late row
@@ -82,12 +89,16 @@ func SumTotals(a, b Totals) Totals {
 
 func (t Totals) add(key string, o Count) {
 	c := t[key]
+	if o.Lost > 0 {
+		t[key] = addLost(c, o)
+		return
+	}
 	first := min(cmp.Or(c.FirstMs, o.FirstMs), cmp.Or(o.FirstMs, c.FirstMs))
-	t[key] = Count{c.In + o.In, c.Out + o.Out, c.Late + o.Late, c.Failed + o.Failed, first, max(c.LastMs, o.LastMs)}
+	t[key] = Count{In: c.In + o.In, Out: c.Out + o.Out, Late: c.Late + o.Late, Failed: c.Failed + o.Failed, FirstMs: first, LastMs: max(c.LastMs, o.LastMs)}
 }
 
 // TotalsFor returns the totals with which an edited pipeline continues. A renamed node keeps its entries, and a removed
-// one loses them.
+// one loses them. A loss stays under its name until it expires, as in the status topic.
 func TotalsFor(g *dsl.Graph, t Totals) Totals {
 	if t == nil {
 		return nil
@@ -103,8 +114,8 @@ func TotalsFor(g *dsl.Graph, t Totals) Totals {
 	}
 	kept := Totals{}
 	for key, c := range t {
-		end := strings.IndexAny(key+">", ">:")
-		if heir, ok := heirs[key[:end]]; ok {
+		end := strings.IndexAny(key+">", ">:!")
+		if heir, ok := heirs[key[:end]]; ok && !c.expired(time.Now().UnixMilli()) {
 			kept.add(heir+key[end:], c)
 		}
 	}

@@ -42,3 +42,15 @@ func TestTotalsFollowAnEdit(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// A loss that the status no longer shows must not add its rows to a later one.
+func TestTotalsForgetAnExpiredLoss(t *testing.T) {
+	week := LossesKept.Milliseconds()
+	at := func(ms int64) Totals { return Totals{"!late!s": {Lost: 1, LastMs: ms}} }
+	for ms, want := range map[int64]int64{week: 2, week + 1: 1} {
+		losses := []Loss{{Node: "s", Kind: LossLate, InTotals: true}}
+		if CountLosses(losses, SumTotals(at(0), at(ms))); losses[0].Rows != want {
+			t.Errorf("after %d ms: %d rows, want %d", ms, losses[0].Rows, want)
+		}
+	}
+}

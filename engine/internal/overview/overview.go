@@ -153,6 +153,7 @@ func (f *facts) overview() Overview {
 		o.Awaited, o.Waited = awaited, f.now.Sub(since)
 	}
 	f.addReports(&o)
+	monitor.CountLosses(o.Losses, o.Totals)
 	return o
 }
 

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"maps"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/commit"
@@ -108,6 +109,9 @@ func (c *counters) Record(_ context.Context, e *commit.Epoch) error {
 		read[r.Node] += r.Rows
 	}
 	open := c.progress.OpenTotals(read)
+	if !e.Tentative {
+		maps.Copy(open, c.progress.OpenLosses(e.Outcome.Epoch))
+	}
 	c.rowsOut, e.Outcome.Totals = open.Pipeline().Out, monitor.SumTotals(c.last.Totals, open)
 	return nil
 }

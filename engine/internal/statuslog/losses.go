@@ -20,11 +20,9 @@ const (
 	// standingKey holds the standing losses, which are the losses that the last epoch records. Unlike the workers'
 	// totals, they do not expire.
 	standingKey = "standing-losses"
-	// lossesKept is how long a loss is shown after it last happened.
-	lossesKept = 7 * 24 * time.Hour
 )
 
-// Losses returns the totals of all workers and runs, as of now.
+// Losses returns the totals of all workers and runs, as of now. monitor.CountLosses completes their rows.
 func (b Board) Losses(now time.Time) []monitor.Loss {
 	var all []monitor.Loss
 	for _, key := range slices.Sorted(maps.Keys(b.losses)) {
@@ -65,7 +63,9 @@ func (b *Board) applyLosses(key string, value []byte) {
 
 // unexpired returns a copy of losses without the entries that have expired.
 func unexpired(losses []monitor.Loss, now time.Time) []monitor.Loss {
-	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept || monitor.ClockLossExpired(l, now) })
+	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool {
+		return now.Sub(l.Last) > monitor.LossesKept || monitor.ClockLossExpired(l, now)
+	})
 }
 
 // expiredLosses returns tombstones for the workers whose losses have all expired.
@@ -136,7 +136,7 @@ func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monit
 		t.recounted = b.recount.next
 		t.loaded = true
 	}
-	own, revision := p.Losses()
+	own, revision := p.LossesToReport()
 	provisional := slices.ContainsFunc(t.earlier, func(l monitor.Loss) bool { return l.Provisional > 0 })
 	state := lossState{revision, provisional && (s.RowsIn > 0 || s.Ended)}
 	if state == t.written {
@@ -146,7 +146,7 @@ func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monit
 	for _, l := range t.earlier {
 		if state.reopened && l.Provisional > 0 {
 			l.Rows, l.Provisional = l.Rows-l.Provisional, 0
-			if l.Rows == 0 {
+			if l.Rows == 0 && !l.InTotals {
 				continue
 			}
 		}

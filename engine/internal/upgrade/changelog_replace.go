@@ -140,6 +140,7 @@ func (s store) commitRewind(ctx context.Context, r *rewind, backfill *shard.Shar
 			if err := r.markSinks(ctx); err != nil {
 				return err
 			}
+			last.Totals = r.recount().ApplyToTotals(s.plan.Graph, last.Totals)
 			return s.recordMisses(backfill, computed)
 		},
 	})
