@@ -73,11 +73,12 @@ async function deleted(page) {
   run("produce trimmed", "x\n".repeat(10));
   run("group seek slow --to 1 --topic trimmed");
   run("topic trim trimmed --before 8");
-  assert.match(run("group describe slow"), /lag +2\n.*trimmed\/0: offsets 1 to 7 were deleted unread/s);
+  assert.match(run("group describe slow"), /lag +2\n.*trimmed\/0: offsets 1 to 7 were deleted before the group commit/s);
   await visit(page, "groups/slow");
-  await sees(page, "missed 7 offsets of trimmed/0: deleted unread");
+  await sees(page, "deleted 7 offsets of trimmed/0 that the group had not committed");
+  await sees(page, "unless a member has fetched them");
   assert.equal(await page.textContent(".figures dd"), "2");
-  await inspect(page, "deleted-unread");
+  await inspect(page, "deleted-uncommitted");
 }
 
 /** @param {Page} page */

@@ -132,8 +132,8 @@ func printGroup(c *cobra.Command, g logview.Group) error {
 		if p.Error != "" {
 			fmt.Fprintf(out, "%s/%d: %s\n", p.Topic, p.Partition, p.Error)
 		}
-		if p.DeletedUnread > 0 {
-			fmt.Fprintf(out, "%s/%d: offsets %d to %d were deleted unread, and are no lag\n", p.Topic, p.Partition, *p.Committed, *p.Start-1)
+		if p.DeletedUncommitted > 0 {
+			fmt.Fprintf(out, "%s/%d: offsets %d to %d were deleted before the group committed them, and are no lag; they are lost to it unless a member has fetched them\n", p.Topic, p.Partition, *p.Committed, *p.Start-1)
 		}
 	}
 	return nil

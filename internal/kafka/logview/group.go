@@ -63,13 +63,14 @@ type GroupPartition struct {
 	End       *int64 `json:"end"`
 	// Lag counts the offsets that are left to read; without a commit, all of them.
 	Lag *int64 `json:"lag"`
-	// DeletedUnread counts the offsets between the committed one and the start. They are no lag.
-	DeletedUnread int64  `json:"deleted_unread,omitempty"`
-	Metadata      string `json:"metadata,omitempty"`
-	Member        string `json:"member,omitempty"` // "" in a share group, where a partition has many
-	ClientID      string `json:"client_id,omitempty"`
-	Host          string `json:"host,omitempty"`
-	Error         string `json:"error,omitempty"`
+	// DeletedUncommitted counts the offsets between the committed one and the start. They are no lag.
+	// A member may have fetched them before they were deleted, which the log cannot tell.
+	DeletedUncommitted int64  `json:"deleted_uncommitted,omitempty"`
+	Metadata           string `json:"metadata,omitempty"`
+	Member             string `json:"member,omitempty"` // "" in a share group, where a partition has many
+	ClientID           string `json:"client_id,omitempty"`
+	Host               string `json:"host,omitempty"`
+	Error              string `json:"error,omitempty"`
 }
 
 // Group fetches a group's members, offsets and lag.
@@ -134,7 +135,7 @@ func (g *Group) add(tp client.TopicPartition, p GroupPartition, c commit, b Boun
 	}
 	if p.Error == "" && !holdsEpoch {
 		if p.Committed != nil {
-			p.DeletedUnread = max(b.Start-c.Offset, 0)
+			p.DeletedUncommitted = max(b.Start-c.Offset, 0)
 		}
 		p.Lag, g.Lag = new(c.lag(b)), cmp.Or(g.Lag, new(int64))
 		*g.Lag += *p.Lag

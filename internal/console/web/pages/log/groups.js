@@ -10,7 +10,7 @@ import { openReset } from "./reset.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Column } from "../../ui/table.js" */
-/** @typedef {{topic: string, partition: number, lag: number | null, deleted_unread?: number, error?: string}} GroupPartition */
+/** @typedef {{topic: string, partition: number, lag: number | null, deleted_uncommitted?: number, error?: string}} GroupPartition */
 /** @typedef {{group: string, type: string, state: string, pipeline: boolean, members: unknown[], partitions: GroupPartition[]}} Group */
 
 const HISTORY_MS = 10 * 60_000;
@@ -95,7 +95,7 @@ export function groupPage(page) {
     group = data;
     reset.hidden = group.partitions.length === 0;
     patch(badges, stateBadge(group), group.pipeline && badge("pipeline"));
-    patch(losses, deletedUnread(group.partitions));
+    patch(losses, deletedUncommitted(group.partitions));
     figures.update(group);
     chart.update(history(group.partitions, Date.now()));
     offsets.update(group.partitions);
@@ -154,12 +154,15 @@ function lagHistory() {
 }
 
 /** @param {GroupPartition[]} partitions */
-function deletedUnread(partitions) {
-  const hit = partitions.filter((p) => p.deleted_unread);
+function deletedUncommitted(partitions) {
+  const hit = partitions.filter((p) => p.deleted_uncommitted);
   if (!hit.length) return null;
   const where = hit.length === 1 ? `${hit[0].topic}/${hit[0].partition}` : plural(hit.length, "partition");
-  const offsets = plural(sum(hit.map((p) => p.deleted_unread)), "offset");
-  return sentences("warn", [`the group has missed ${offsets} of ${where}: deleted unread, and not counted as lag`]);
+  const offsets = plural(sum(hit.map((p) => p.deleted_uncommitted)), "offset");
+  return sentences("warn", [
+    `the log has deleted ${offsets} of ${where} that the group had not committed`,
+    "they are no lag, and are lost to the group unless a member has fetched them",
+  ]);
 }
 
 /** @param {any} g */
@@ -193,7 +196,7 @@ function nextRecordLink(p) {
   const next = href(["topics", p.topic], { partition: p.partition, from: p.committed?.toString() });
   const link = h("a", { href: next, title: "Show the records that the group reads next" }, `${p.topic}/${p.partition}`);
   const unavailable = p.error && set(badge("unavailable", "warn"), { title: p.error });
-  const deleted = p.deleted_unread && badge(`${integer(p.deleted_unread)} deleted unread`, "warn");
+  const deleted = p.deleted_uncommitted && badge(`${integer(p.deleted_uncommitted)} deleted, not committed`, "warn");
   return h("span", { class: "tagged" }, link, unavailable, deleted);
 }
 
