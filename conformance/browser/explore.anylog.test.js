@@ -150,4 +150,15 @@ test("Explore", async (t) => {
     writeFileSync(join(dir, "more.yaml"), SHOP + (await copyAs(page, "Chart")).replace("charts:\n", ""));
     millrace(["lint", join(dir, "more.yaml")]);
   });
+
+  await t.test("an incomplete answer says so before it is copied as a pipeline", async () => {
+    millrace(["topic", "create", "trimmed", "-p", "1", ...brokers]);
+    millrace(["produce", "trimmed", ...brokers], '{"n":1}\n{"n":2}');
+    millrace(["topic", "trim", "trimmed", "--before", "1", ...brokers]);
+    await explore({ source: "trimmed", compute: "count()" });
+    await see(page, "Incomplete");
+    await page.getByRole("button", { name: "Pipeline", exact: true }).click();
+    await see(page, "charts will not say so: topic trimmed has deleted its oldest records");
+    await inspectVariant(page, "copy-incomplete");
+  });
 });

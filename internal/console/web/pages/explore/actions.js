@@ -2,13 +2,14 @@
 
 import { get, getFile, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
+import { notesOn } from "../../lib/query.js";
 import { offerCopy } from "../../ui/dialog.js";
 import { button, notice } from "../../ui/parts.js";
 import { withCode } from "../pipeline/status.js";
 import { asCommand } from "./copy.js";
 import { formFailure, IN_FORM } from "./form.js";
 
-/** @import { Parameters } from "../../lib/query.js" */
+/** @import { Answer, Parameters } from "../../lib/query.js" */
 
 const HINTS = {
   command: "For a POSIX shell. Add `--brokers` unless the log listens at 127.0.0.1:9092.",
@@ -20,9 +21,9 @@ const HINTS = {
 };
 
 /**
- * @param {{query: Parameters, plot: import("../../ui/plot.js").Plot, problem: Element, signal: AbortSignal}} view
+ * @param {{query: Parameters, answer: Answer, plot: import("../../ui/plot.js").Plot, problem: Element, signal: AbortSignal}} view
  */
-export function actions({ query, plot, problem, signal }) {
+export function actions({ query, answer, plot, problem, signal }) {
   /** @param {keyof typeof HINTS} form @param {string} text @param {string[]} notes */
   function offer(form, text, notes = []) {
     const warnings = notes.map((note) => notice("warn", note));
@@ -32,7 +33,10 @@ export function actions({ query, plot, problem, signal }) {
   const paste = (form) => async () => {
     const axes = plot.axes && JSON.stringify(plot.axes);
     const { text, notes } = await get(url(["query", form], { ...query, ...IN_FORM, axes }), signal);
-    offer(form, text, notes);
+    // A chart finds these notes itself. A pipeline reads the same input, but its charts know only its own sink.
+    const gaps = form === "pipeline" && notesOn(answer, "incomplete").replaceAll(/^incomplete: /gm, "");
+    const incomplete = `The answer is incomplete, and the new pipeline's charts will not say so: ${gaps}.`;
+    offer(form, text, gaps ? [incomplete, ...(notes ?? [])] : notes);
   };
   /** @param {string} format */
   const save = (format) => () => download(query, format, signal);

@@ -137,7 +137,7 @@ function answerView(page, query, answer, signal) {
   );
   const problem = h("div");
   return [
-    h("div", { class: "toolbar answer-head" }, summary, actions({ query, plot, problem, signal })),
+    h("div", { class: "toolbar answer-head" }, summary, actions({ query, answer, plot, problem, signal })),
     problem,
     h("div", null, noteList(answer.notes)),
     axes,
