@@ -3,6 +3,7 @@ package console_test
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,13 +13,16 @@ import (
 	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	"github.com/millrace/millrace/internal/console/internal/consoletest"
+	"github.com/millrace/millrace/internal/console/internal/pipelines"
 	"github.com/millrace/millrace/internal/console/internal/search"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/registry"
+	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/internal/schemas/registryclient"
 )
 
-func TestRecordsOfRegisteredSchemas(t *testing.T) {
+// startWithRegistry returns a console with a schema registry, and a function that gives a caller's client of it.
+func startWithRegistry(t *testing.T) (fixture, func(client.Cluster) codec.Registry) {
 	var schemas *registry.Registry
 	clientOf := func(caller client.Cluster) codec.Registry {
 		c, _ := registryclient.New(registryclient.Options{URL: "http://built-in/", Transport: schemas.Transport(caller)})
@@ -26,6 +30,11 @@ func TestRecordsOfRegisteredSchemas(t *testing.T) {
 	}
 	f := start(t, consoletest.Options{Authorize: true, Registry: clientOf})
 	schemas = registry.New(f.Cluster, nil)
+	return f, clientOf
+}
+
+func TestRecordsOfRegisteredSchemas(t *testing.T) {
+	f, clientOf := startWithRegistry(t)
 	for i, subject := range []string{"t-value", "private-value"} {
 		text := `syntax = "proto3"; message M { string ` + []string{"name", "secret"}[i] + ` = 1; }`
 		if _, err := clientOf(nil).Register(t.Context(), subject, "PROTOBUF", text); err != nil {
@@ -68,5 +77,37 @@ func TestRecordsOfRegisteredSchemas(t *testing.T) {
 	f.As("alice").Get("/v1/topics/t/partitions/0/records/3", &other)
 	if own.Value.Decoded.JSON == "" || !strings.Contains(other.Value.Decoded.Error, "cannot read any subject") {
 		t.Errorf("alice sees %v and %v", own.Value.Decoded, other.Value.Decoded)
+	}
+}
+
+// A topic of error rows shows the same rows in every format that has a registered schema.
+func TestErrorRowsInAnyFormat(t *testing.T) {
+	for _, format := range []string{"json", "avro", "protobuf"} {
+		t.Run(format, func(t *testing.T) {
+			f, clientOf := startWithRegistry(t)
+			f.Services = launch.Services{clientOf(nil)}
+			f.topic("t", 1, 0)
+			f.put("t", 0, nil, []byte("\xffbad"))
+			f.put("t", 1, nil, []byte(`{"word": "é<"}`))
+			f.RunElsewhere(`pipeline: p
+sources: {s: {topic: t, schema: {word: string}}}
+operators: {numbers: {from: s, set: {n: int(word)}}}
+sinks:
+  out: {from: numbers, stdout: {}}
+  bad: {from: errors, topic: bad, format: ` + format + `}
+`)
+			var got []string
+			f.Until("both rows are kept", func() bool {
+				var kept pipelines.Rejected
+				f.Do("GET", "/v1/pipelines/p/rejected", nil, &kept)
+				got = nil
+				for _, r := range kept.Rows {
+					got = append(got, fmt.Sprintln(r.Node, r.Position, r.Cause != "", r.Encoding, r.Record, r.Original))
+				}
+				return len(got) == 2
+			})
+			slices.Sort(got)
+			f.equal(`numbers t/0:1 true text {"word":"é<"} {"word": "é<"}`+"\ns t/0:0 true base64 /2JhZA==", strings.Join(got, ""))
+		})
 	}
 }

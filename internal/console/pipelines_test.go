@@ -232,6 +232,7 @@ func TestKeptRowsAreReadWithTheCallersRights(t *testing.T) {
 	stop()
 	s.Run(failing) // now only the log knows shop
 	want(t, s, "/shop/rejected", 200, `"kept_in":"bad","kind":"error","node":"orders"`, `"record":"private"`, `"kept_in":"slow","kind":"late","node":"totals"`, "!missing")
+	want(t, s, "/shop/rejected", 200, "its record does not have the watermark", `!"watermark"`)
 	want(t, s, "/other/rejected", 404)
 
 	alice := s.As("alice")

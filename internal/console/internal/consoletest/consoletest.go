@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/console"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
@@ -54,6 +55,8 @@ type Server struct {
 	Node    *log.Node
 	Cluster client.Cluster // is allowed everything
 	Console *console.Console
+	// Services is for the pipelines that Run starts.
+	Services engine.Services
 
 	t      testing.TB
 	header http.Header

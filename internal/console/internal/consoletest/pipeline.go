@@ -36,7 +36,7 @@ func (s *Server) run(yaml string, show func(*dsl.Graph, *engine.Pipeline) func()
 	g, err := dsl.Parse("test.yaml", []byte(yaml), dsl.Catalog{Getenv: func(string) (string, bool) { return Secret, true }})
 	must(s.t, err)
 	p, err := engine.Open(engine.Options{
-		Graph: g, Cluster: s.Cluster, StateDir: s.t.TempDir(), Stdout: io.Discard,
+		Graph: g, Cluster: s.Cluster, StateDir: s.t.TempDir(), Stdout: io.Discard, Services: s.Services,
 		Parallelism: 1, Epoch: 20 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 	})
 	must(s.t, err)

@@ -125,10 +125,14 @@ func readTail(ctx context.Context, r *api.Request, topic, lateAt string) (rows [
 
 // parseKept returns the row in a record's value, and the name of its node. A record that is not JSON is shown as it is.
 func parseKept(value []byte, lateAt string) (node string, row engine.RejectedRow) {
-	l := letter{Node: lateAt, Cause: latePrefix}
+	l := letter{Node: lateAt, Cause: latePrefix + "; its record does not have the watermark"}
 	if lateAt == "" {
 		l.Cause = ""
 		_ = json.Unmarshal(value, &l) // a column in another form stays empty
+		var text string
+		if json.Unmarshal(l.Row, &text) == nil && json.Valid([]byte(text)) { // Avro and Protobuf have JSON as a string
+			l.Row = jsontext.Value(text)
+		}
 	} else if json.Valid(value) {
 		l.Row = slices.Clone(value)
 	}

@@ -38,8 +38,8 @@ import { moment, sentence } from "./status.js";
 
 const READ_EVERY_MS = 2000;
 const NO_ROWS =
-  "No such row is among the latest in a topic, or in this console's sample. To keep failed and late rows, " +
-  "add a topic sink with from: errors.";
+  "No such row is among the latest in a topic, or in this console's sample. " +
+  "A topic sink with from: errors keeps failed and late rows.";
 
 const KINDS = /** @type {const} */ ({
   error: {
@@ -176,7 +176,8 @@ function columns(page) {
   const record = ({ rows: [row] }) =>
     !row ? NONE : row.encoding === "text" ? (row.original ?? row.record) : "(not text)";
   return [
-    { title: "Seen (UTC)", value: (line) => line.time, text: (line) => time(line.time), mono: true, optional: true },
+    // A record in the topic of a late port has the row's event time, and not the time when the row came.
+    { title: "Time (UTC)", value: (line) => line.time, text: (line) => time(line.time), mono: true, optional: true },
     { title: "Component", value: (line) => line.node, link: (line) => linkTo(page, { node: line.node }) },
     {
       title: "Cause",
