@@ -79,7 +79,7 @@ func TestARefusedEditIsNotMigrated(t *testing.T) {
 		s.stopAt11(Options{})
 		s.storeAs(0, func(map[string]any) {})
 		before := s.splitsRecords()
-		s.refused(strings.Replace(totalsFile, "aggregate: {", "aggregate: {key: v, ", 1), Options{}, "--rebuild-state")
+		s.refused(strings.Replace(totalsFile, "aggregate: {", "aggregate: {by: v, ", 1), Options{}, "--rebuild-state")
 		if !maps.Equal(s.splitsRecords(), before) {
 			t.Error("the refused run has changed the records")
 		}

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -42,6 +43,7 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 	}
 	seed := maphash.MakeSeed()
 	audits := p.newHeldAudits()
+	layouts := map[string][]byte{} // only the last is decoded: a record that it has replaced can have an older format
 	read := func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {
@@ -55,9 +57,8 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 		}
 		h := maphash.Bytes(seed, key) + uint64(partition)
 		switch {
-		case !own && value != nil:
-			s.layout, err = readLayout(value)
-			return err
+		case !own:
+			layouts[operator] = bytes.Clone(value)
 		case s.overflowed:
 		case value == nil:
 			delete(s.keys, h)
@@ -74,6 +75,14 @@ func (p *planner) scanChangelog(ctx context.Context) error {
 	}
 	for _, r := range p.Recorded.Migration.Changelog {
 		if err := read(r.Partition, r.Key, r.Value); err != nil {
+			return err
+		}
+	}
+	for operator, value := range layouts {
+		if value == nil {
+			continue
+		}
+		if p.stored[operator].layout, err = readLayout(value); err != nil {
 			return err
 		}
 	}
