@@ -43,6 +43,8 @@ func TestKeepState(t *testing.T) {
 	t.Run("rewound", r.keepRewound)
 	t.Run("unbounded", r.keepUnbounded)
 	t.Run("unbounded-chain", r.keepUnboundedChain)
+	t.Run("rules", r.keepRules)
+	t.Run("carried-rules", r.keepCarriedRules)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
