@@ -22,29 +22,29 @@ type correction struct {
 	name, operators string
 	stream          bool   // the orders are no table
 	first, second   string // changes of orders: an ID and a price, or only the ID to delete it
-	rebuild         string // the operator that the run names; "" if the correction applies at once
-	kept, corrected string // the last result after the second input: without a rebuild, and after it
+	rebuild         string // the operator that the run names; "" if the state needs nothing
+	kept, corrected string // the last result after the second input: without a rebuild, or "" if that is refused; and after it
 }
 
 var corrections = []correction{
 	{name: "type", operators: `last: {from: orders, aggregate: {by: [shop], compute: {gross: sum(price * (1 + 0.15))}}}`,
-		first: "1 8.70", second: "2 8.70", rebuild: "last", kept: `"gross":20.009999999999998}`, corrected: `"gross":20.0100}`},
+		first: "1 8.70", second: "2 8.70", rebuild: "last", corrected: `"gross":20.0100}`},
 	{name: "key", operators: `last: {from: orders, aggregate: {by: {gross: 'decimal(price * (1 + 0.15), 2)'}, compute: {n: count()}}}`,
-		first: "1 8.70", second: "2 8.70", rebuild: "last", kept: `{"gross":10.00,"n":2}`, corrected: `{"gross":10.01,"n":2}`},
+		first: "1 8.70", second: "2 8.70", rebuild: "last", corrected: `{"gross":10.01,"n":2}`},
 	{name: "stream", stream: true, operators: `priced: {from: orders, set: {gross: 'decimal(price * (1 + 0.15), 2)'}}, last: {from: priced, aggregate: {by: [gross], compute: {n: count()}}}`,
-		first: "1 8.70", second: "2 8.70", rebuild: "last", kept: `{"gross":10.00,"n":2}`, corrected: `{"gross":10.01,"n":2}`},
+		first: "1 8.70", second: "2 8.70", rebuild: "last", kept: `{"gross":10.01,"n":1}`, corrected: `{"gross":10.01,"n":2}`},
 	{name: "streamfilter", stream: true, operators: `near: {from: orders, filter: price <= 0.06 + 0.01}, last: {from: near, aggregate: {compute: {n: count()}}}`,
-		first: "1 0.01", second: "2 0.07", kept: `{"n":2}`},
+		first: "1 0.01", second: "2 0.07", rebuild: "last", kept: `{"n":2}`, corrected: `{"n":2}`},
 	// The release did not count order 1, so it must not be retracted.
 	{name: "filter", operators: `near: {from: orders, filter: price <= 0.06 + 0.01}, last: {from: near, aggregate: {by: [shop], compute: {n: count()}}}`,
-		first: "1 0.07, 2 0.01", second: "1, 3 0.01, 4 0.07", rebuild: "last", kept: `"n":2}`, corrected: `"n":3}`},
+		first: "1 0.07, 2 0.01", second: "1, 3 0.01, 4 0.07", rebuild: "last", corrected: `"n":3}`},
 	{name: "emptied", operators: `last: {from: orders, aggregate: {compute: {n: count(), total: sum(price)}}}`,
 		first: "1 1.00", second: "1", kept: `{"n":0,"total":null}`},
 	{name: "empty", operators: `last: {from: orders, aggregate: {compute: {n: count()}}}`, first: "1 1.00, 1", kept: `{"n":0}`},
 	{name: "read", operators: `all: {from: orders, aggregate: {compute: {total: sum(price)}}}, last: {from: all, aggregate: {compute: {n: count(), top: 'max(total) ?? 0'}}}`,
-		first: "1 1.00", second: "1", rebuild: "last", kept: `{"n":1,"top":1.00}`, corrected: `{"n":1,"top":0.00}`},
+		first: "1 1.00", second: "1", rebuild: "last", corrected: `{"n":1,"top":0.00}`},
 	{name: "tried", operators: `last: {from: orders, aggregate: {by: [shop], compute: {n: count(), r: try(sum(1 / price))}}}`,
-		first: "1 0.50", second: "2 0.25, 3 0.00", rebuild: "last", kept: `"n":2,"r":6}`, corrected: `"n":3,"r":null}`},
+		first: "1 0.50", second: "2 0.25, 3 0.00", rebuild: "last", corrected: `"n":3,"r":null}`},
 }
 
 // write puts the pipeline and its input into the working directory, and returns the arguments that run it.
@@ -90,8 +90,8 @@ func (c correction) wantLast(t *testing.T, want string) {
 	t.Errorf("%s: the results are %q, want %s last", c.name, rows, want)
 }
 
-// State that a correction would give another meaning keeps the one it has, and the run says so. The rebuild
-// that it names brings the corrected result.
+// State that a correction would give another meaning is refused, or stays with a warning. The rebuild that the run names
+// brings the corrected result.
 func TestCorrectionsOnReleasedState(t *testing.T) {
 	archive, err := filepath.Abs(correctedArchive)
 	if err != nil {
@@ -111,11 +111,16 @@ func TestCorrectionsOnReleasedState(t *testing.T) {
 	for _, c := range corrections[:testseed.Size(1, len(corrections))] {
 		run := c.write(t, c.first, c.second)
 		got := millrace(t, "", run...)
-		got.want(t, 0)
-		if warns := strings.Contains(got.stderr, "run once with --rebuild-state "+c.rebuild); warns != (c.rebuild != "") {
+		if c.kept == "" {
+			got.want(t, exitFailed)
+		} else {
+			got.want(t, 0)
+			c.wantLast(t, c.kept)
+		}
+		if warns := strings.Contains(got.stderr, "with --rebuild-state "+c.rebuild); warns != (c.rebuild != "") {
 			t.Errorf("%s: the run says %s", c.name, got.stderr)
 		}
-		if c.wantLast(t, c.kept); c.rebuild == "" {
+		if c.rebuild == "" {
 			continue
 		}
 		millrace(t, "", append(run, "--rebuild-state", c.rebuild)...).want(t, 0)

@@ -3,7 +3,6 @@ package cli
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -34,31 +33,6 @@ func TestQueriesOfAReleaseResume(t *testing.T) {
 			shortened.waitFor(t, "the release's rows to leave", func() bool { return len(currentRows(t, addr, "table.recent")) == 0 })
 			return b
 		})
-	}
-}
-
-// TestQueryOfAReleaseKeepsItsIntegers: the release took every int64 for an integer. The quotient is computed behind the
-// state, which therefore fits either way.
-func TestQueryOfAReleaseKeepsItsIntegers(t *testing.T) {
-	t.Parallel()
-	dir, addr := t.TempDir(), ownAddress(t)
-	archives := stateArchives(t, "sql")
-	archive := archives[slices.IndexFunc(archives, func(path string) bool { return strings.Contains(path, "a31245e9") })]
-	unpack(t, archive, dir)
-	pipeline := editedFile(t, filepath.Join(filepath.Dir(archive), "sql.yaml"), "sum(pages) AS pages", "(2 * sum(pages) + 1) / 2 - sum(pages) AS rest")
-	for _, c := range []struct {
-		flags []string
-		rest  string
-	}{{nil, "0"}, {nil, "0"}, {[]string{"--rebuild-state", "narrowed"}, "0.5"}, {nil, "0.5"}} {
-		b := start(t, append([]string{"run", pipeline, "--data", filepath.Join(dir, "data"), "--listen", addr, "--verbose"}, c.flags...)...)
-		b.until(t, "running sql")
-		b.waitFor(t, "a rest of "+c.rest, func() bool {
-			return !slices.ContainsFunc(currentRows(t, addr, "table.narrowed"), func(row string) bool { return !strings.Contains(row, `"rest":`+c.rest+"}") })
-		})
-		b.stop(t)
-		if warned := strings.Contains(b.stderr.String(), "run once with --rebuild-state narrowed"); warned != (c.rest == "0") {
-			t.Errorf("with %v and a rest of %s, it says:\n%s", c.flags, c.rest, b.stderr.String())
-		}
 	}
 }
 

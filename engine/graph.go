@@ -14,11 +14,10 @@ import (
 // GraphForPositions returns the variant of o.Graph that fits what the pipeline has committed. Open and the functions
 // that plan or rewind make this choice themselves. It requires only Graph and Cluster.
 //
-// Queries keep the integer types with which they began, and their windows keep their order. Columns allow null
+// The windows of queries keep their order. Columns allow null
 // if they were added to an aggregate after some of its input was gone, or if o.State adds them now. Joins within
 // queries store only the columns that are read, unless their state already has whole rows.
 func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
-	o.Graph = graphForIntegers(ctx, o)
 	o.Graph = graphForWindows(ctx, o)
 	o.Graph = graphForCalls(ctx, o)
 	return graphForJoins(ctx, o)

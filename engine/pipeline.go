@@ -167,13 +167,6 @@ func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
 	return upgrade.Refused(ctx, p.shard, o.State)
 }
 
-// MixedState returns the operators whose state was built by another version of the pipeline, and would not be rebuilt
-// by a run with these options. It reads the changelog only if the options ask for a rebuild.
-func MixedState(ctx context.Context, o Options) ([]string, error) {
-	o.complete(ctx)
-	return upgrade.OperatorsWithMixedState(ctx, o.newPipeline().shard, o.State)
-}
-
 func (o *Options) setDefaults() {
 	o.FS = cmp.Or(o.FS, vfs.OS())
 	o.Stdout = cmp.Or[io.Writer](o.Stdout, os.Stdout)

@@ -58,7 +58,7 @@ a source or sink is broken, or the schema registry would refuse a sink's columns
 					return err
 				}
 				o := engine.Options{Graph: g, Cluster: cluster, State: state.extend(g.Name, allowed.policy), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
-				o.Graph = pipefile.ForState(ctx, t, o)
+				o.Graph = engine.GraphForPositions(ctx, o)
 				refusal = checkSubjects(ctx, o)
 				states, err = engine.PlanState(ctx, o)
 				return err

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/contract/connector"
-	"github.com/millrace/millrace/internal/run/launch"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -266,7 +265,6 @@ func checkSetup(ctx context.Context, o engine.Options, was *dsl.Graph) (err erro
 // checkState returns an error if a pipeline would lose state. A failed plan decides nothing: the engine checks
 // again before it reads a row, and the job then falls back.
 func checkState(ctx context.Context, o engine.Options) error {
-	o.Graph, _ = launch.GraphForState(ctx, o)
 	lost, _ := engine.RefusedState(ctx, o)
 	if len(lost) == 0 {
 		return nil

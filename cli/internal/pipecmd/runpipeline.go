@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/memory"
-	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/connectors"
@@ -60,7 +59,7 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 		services = append(services, comparison)
 	}
 	o.Services = services
-	o.Graph = pipefile.ForState(ctx, r.term, o)
+	o.Graph = engine.GraphForPositions(ctx, o)
 	share := r.joinMemory(v.graph.Options)
 	defer share.Leave()
 	o.StateBudget = share.Budget

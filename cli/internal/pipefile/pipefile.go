@@ -2,7 +2,6 @@
 package pipefile
 
 import (
-	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/run/launch"
 )
 
 // Load reads a pipeline file. It returns spec.Errors if invalid, a usage error if unreadable.
@@ -49,13 +46,4 @@ func ReadText(t *term.Terminal, path string) (name string, text []byte, err erro
 	}
 	text, err = io.ReadAll(io.LimitReader(in, 2<<20)) // more than dsl accepts
 	return name, text, err
-}
-
-// ForState is launch.GraphForState, and prints its warning.
-func ForState(ctx context.Context, t *term.Terminal, o engine.Options) *dsl.Graph {
-	g, notice := launch.GraphForState(ctx, o)
-	if notice != "" {
-		t.Warn("notice", notice)
-	}
-	return g
 }

@@ -95,7 +95,7 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 		Graph: p.graph, Cluster: p.Cluster, Principal: t.cluster.Security.Principal(), Logger: t.term.Logger(), Services: launch.Services{registry},
 	}
 	if o.Graph != nil {
-		o.Graph = pipefile.ForState(ctx, t.term, o)
+		o.Graph = engine.GraphForPositions(ctx, o)
 		return o, nil
 	}
 	ran, err := engine.Observe(p.Name).Overview(ctx, p.Cluster)
@@ -119,7 +119,7 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 	if o.Graph, err = pipefile.Load(t.term, ran.File); err != nil || o.Graph.Name != p.Name {
 		return needsFile(ran.File + " is not valid here, or is another pipeline's")
 	}
-	o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir
+	o.Graph, o.Dir = engine.GraphForPositions(ctx, o), ran.Dir
 	if engine.Version(o.Graph) != ran.Version {
 		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: %sgive the file of version %s %s, or deploy the edit first",
 			p.Name, ran.File, variablesAdvice(o.Graph), ran.Version, place)

@@ -55,7 +55,11 @@ type Migration struct {
 	Records   Records           // all records, as they are afterwards
 	Changelog []ChangelogRecord // what the changelog gains
 	Warnings  []string          // for the user
+	Refusals  []Refusal
 }
+
+// Refusal is a change of an operator's results that the user must accept with --rebuild-state before the migration.
+type Refusal struct{ Operator, Text string }
 
 // ChangelogRecord is a record of the changelog. A nil Value is a tombstone.
 type ChangelogRecord struct {
@@ -95,7 +99,7 @@ func (l *Log) decode(ctx context.Context, stored Records) (*Recorded, error) {
 	}
 	recorded, err := m.Records.Decode()
 	if err == nil {
-		recorded.Migration = Migration{Changelog: m.Changelog, Warnings: m.Warnings}
+		recorded.Migration = Migration{Changelog: m.Changelog, Warnings: m.Warnings, Refusals: m.Refusals}
 	}
 	return recorded, err
 }

@@ -47,7 +47,7 @@ func (fp *Fingerprinter) load(log *Recorded) {
 
 // differFrom reports whether the next epoch records other fingerprints than the last.
 func (fp *Fingerprinter) differFrom(last *Record) bool {
-	return !fp.Next.Equal(last.Fingerprints) || fp.integersChanged(last.Fingerprints)
+	return !fp.Next.Equal(last.Fingerprints)
 }
 
 // Fingerprints is the part of an epoch record that describes what the readers of tables hold.
@@ -82,8 +82,6 @@ type Fingerprints struct {
 	// Newest has the stable names of the tables that have kept the newest row by event time ever since they began or
 	// were rebuilt. Any other table may hold a row that was merely read last.
 	Newest map[string]bool `json:"newest,omitempty"`
-	// IntegerQueries holds dsl.Graph.IntegerQueries. It is nil, and not empty, if an earlier release wrote the record.
-	IntegerQueries []string `json:"integer_queries,omitzero"`
 	// Assumed lists the operators and targets whose fingerprints are only assumed, since an edit may have gone unnoticed.
 	// A rebuild or a refresh confirms them.
 	Assumed []string `json:"assumed,omitempty"`
@@ -105,7 +103,7 @@ func (fp *Fingerprinter) present(log *Recorded) *Fingerprints {
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}, Programs: map[string]string{},
 		Paths: map[string][]string{}, Columns: map[string]map[string]string{}, Streams: map[string][]string{}, Parts: map[string]string{},
-		Inputs: Inputs(fp.plan.Graph), Holders: fp.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}, IntegerQueries: append([]string{}, fp.plan.Graph.IntegerQueries()...)}
+		Inputs: Inputs(fp.plan.Graph), Holders: fp.presentHolders(), Selected: map[string][]string{}, Newest: map[string]bool{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -323,7 +321,7 @@ func (fp *Fingerprinter) rebuilt(n *dsl.Node) {
 		fp.Next.Streams[as] = fp.streams(n)
 	}
 	fp.Next.confirm(as)
-	maps.Copy(fp.Next.Formats, fp.SourceFormats(n, dsl.Legacy{}))
+	maps.Copy(fp.Next.Formats, fp.SourceFormats(n))
 	if _, recorded := fp.Next.Expressions[as]; recorded {
 		fp.Next.Expressions[as] = OwnExpressions(fp.plan, n)
 	}

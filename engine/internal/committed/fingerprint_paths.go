@@ -46,7 +46,7 @@ func (fp *Fingerprinter) addPaths(f *Fingerprints, n *dsl.Node, last *Record) {
 
 func (fp *Fingerprinter) sameFormats(n *dsl.Node, last *Record) bool {
 	was := fp.FormatsOfState(n, last)
-	for id, format := range fp.SourceFormats(n, dsl.Legacy{}) {
+	for id, format := range fp.SourceFormats(n) {
 		if was[id] != format {
 			return false
 		}
@@ -153,7 +153,7 @@ func (fp *Fingerprinter) describeUpstream(w io.Writer, edges []dsl.Edge, known m
 
 func (fp *Fingerprinter) describeSource(w io.Writer, n *dsl.Node) {
 	fmt.Fprintf(w, "source %q\n", fp.names.Of(n))
-	describeFormat(w, n, dsl.Legacy{})
+	describeFormat(w, n)
 	describeSchema(w, n.Schema)
 	describeRecord(w, n)
 }

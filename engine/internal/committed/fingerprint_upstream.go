@@ -64,7 +64,7 @@ func (fp *Fingerprinter) isEdited(n *dsl.Node, made string, last *Record) bool {
 	}
 	own := fp.Next.Expressions[fp.names.Of(n)]
 	return made != UpstreamHash(fp.plan.Graph, n) || own != "" && own != OwnExpressions(fp.plan, n) && !fp.LayoutChanged(n) ||
-		!maps.Equal(fp.FormatsOfState(n, last), fp.SourceFormats(n, dsl.Legacy{}))
+		!maps.Equal(fp.FormatsOfState(n, last), fp.SourceFormats(n))
 }
 
 // State stays readable when a source's format or zone changes, but then mixes rows that were read in
@@ -72,7 +72,7 @@ func (fp *Fingerprinter) isEdited(n *dsl.Node, made string, last *Record) bool {
 
 // SourceFormats returns a hash of the format of each source upstream of a keyed operator, by the
 // stable names of both.
-func (fp *Fingerprinter) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
+func (fp *Fingerprinter) SourceFormats(n *dsl.Node) map[string]string {
 	formats := map[string]string{}
 	if plan.ReadsOnlyTables(n) { // its state follows the tables that it reads
 		return formats
@@ -81,7 +81,7 @@ func (fp *Fingerprinter) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string
 		if source.Kind != dsl.Source {
 			continue
 		}
-		formats[fp.names.Of(n)+" "+fp.names.Of(source)] = digest(func(w io.Writer) { describeFormat(w, source, rules) })
+		formats[fp.names.Of(n)+" "+fp.names.Of(source)] = digest(func(w io.Writer) { describeFormat(w, source) })
 	}
 	return formats
 }
@@ -90,13 +90,13 @@ func (fp *Fingerprinter) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string
 // `changes: inserts`, and hashed it only if the file stated it, so both hashes mean that.
 func isFormatOf(source *dsl.Node, recorded string) bool {
 	hash := func(options ...string) string {
-		return digest(func(w io.Writer) { describeFormat(w, source, dsl.Legacy{}, options...) })
+		return digest(func(w io.Writer) { describeFormat(w, source, options...) })
 	}
 	return recorded == hash() || source.Config.Values["changes"].Text == "inserts" && recorded == hash("changes")
 }
 
-func describeFormat(w io.Writer, source *dsl.Node, rules dsl.Legacy, moreOptions ...string) {
-	fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(rules))
+func describeFormat(w io.Writer, source *dsl.Node, moreOptions ...string) {
+	fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(dsl.Legacy{}))
 	describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
 	describeConfig(w, rowOptions(source, moreOptions), nil)
 }
@@ -112,7 +112,7 @@ func rowOptions(source *dsl.Node, more []string) spec.Config {
 
 // FormatsOfState returns the SourceFormats that an operator's state was built with.
 func (fp *Fingerprinter) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
-	formats := fp.SourceFormats(n, dsl.Legacy{})
+	formats := fp.SourceFormats(n)
 	if last.Fingerprints == nil { // the pipeline has never run
 		return formats
 	}

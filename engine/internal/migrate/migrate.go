@@ -22,6 +22,8 @@ var steps = []func(context.Context, *Pipeline) error{
 	raisePostgresPositions,
 
 	// State that was built under other rules.
+	crossCorrections,
+	checkIntegerQueries,
 
 	// Layouts and their hashes.
 	raiseLayouts,
@@ -50,5 +52,5 @@ func raise(ctx context.Context, log *committed.Log, of *plan.Plan, stored commit
 		}
 	}
 	records, err := p.encode()
-	return &committed.Migration{Records: records, Changelog: p.changelog, Warnings: p.warnings}, err
+	return &committed.Migration{Records: records, Changelog: p.changelog, Warnings: p.warnings, Refusals: p.refusals}, err
 }

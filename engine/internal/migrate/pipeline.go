@@ -27,6 +27,7 @@ type Pipeline struct {
 	layouts   map[string]map[int32]*layoutRecord // by stable name and partition; see readLayouts
 	changelog []committed.ChangelogRecord
 	warnings  []string
+	refusals  []committed.Refusal
 }
 
 func newPipeline(log *committed.Log, of *plan.Plan, stored committed.Records) (*Pipeline, error) {
@@ -80,6 +81,11 @@ func (p *Pipeline) Append(partition int32, key, value []byte) {
 
 // Warn adds a warning that `millrace plan` and the migrating run print.
 func (p *Pipeline) Warn(text string) { p.warnings = append(p.warnings, text) }
+
+// Refuse keeps `millrace plan` and a run from accepting the pipeline, unless --rebuild-state names the operator.
+func (p *Pipeline) Refuse(operator, text string) {
+	p.refusals = append(p.refusals, committed.Refusal{Operator: operator, Text: text})
+}
 
 // encode returns all records, marked with the present format.
 func (p *Pipeline) encode() (all committed.Records, err error) {

@@ -29,3 +29,13 @@ func commitMigration(ctx context.Context, s *shard.Shard, policy *StatePolicy) e
 	}
 	return s.CommitMigration(ctx)
 }
+
+// checkMigration fails if the migration would change results, and the policy does not accept that.
+func (p *planner) checkMigration() (err error) {
+	for _, r := range p.Recorded.Migration.Refusals {
+		if !p.policy.rebuilds(r.Operator) {
+			err = errors.Join(err, errors.New(r.Text))
+		}
+	}
+	return err
+}

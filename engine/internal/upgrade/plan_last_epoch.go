@@ -163,5 +163,5 @@ func (p past) editsCalls(n *dsl.Node) bool {
 // formatChanged reports whether a source upstream now reads rows in another way than when the operator's state was
 // built.
 func (p past) formatChanged(n *dsl.Node) bool {
-	return !maps.Equal(p.last.Fingerprints.FormatsOfState(n, &p.recorded.Epoch), p.last.Fingerprints.SourceFormats(n, dsl.Legacy{}))
+	return !maps.Equal(p.last.Fingerprints.FormatsOfState(n, &p.recorded.Epoch), p.last.Fingerprints.SourceFormats(n))
 }

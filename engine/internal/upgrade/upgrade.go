@@ -91,6 +91,9 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	for _, text := range slices.Concat(p.Recorded.Migration.Warnings, p.unverified) {
 		p.logger.Warn(text)
 	}
+	if err := p.checkMigration(); err != nil {
+		return nil, err
+	}
 	if p.setBack != nil {
 		p.logger.Warn(p.setBack.warning)
 	}
@@ -146,6 +149,9 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 		return ErrNewlyBroken
 	}
 	if err != nil {
+		for _, text := range p.Recorded.Migration.Warnings { // they can name an edit that keeps the state
+			p.logger.Warn(text)
+		}
 		return err
 	}
 	return s.Rights.CheckSweeps(ctx, sweptSinks(found))
@@ -209,7 +215,7 @@ func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*plan
 // the changelog, if the pipeline has never run or is unchanged. covered reports whether checkpoints hold the records
 // that the changelog has lost.
 func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.RecoveryScan) (bool, error)) (found []OperatorState, err error) {
-	if err := p.checkIntegers(); err != nil {
+	if err := p.checkMigration(); err != nil {
 		return nil, err
 	}
 	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
@@ -408,9 +414,7 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 			}
 			return s.dropped && p.past.queryOf(s.Operator) == name || named(s.connector) || s.change != unchanged && named(s.node) || slices.ContainsFunc(s.rebuilds, named)
 		})
-		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool {
-			return named(n) && p.changesIntegers(n)
-		})
+		used = used || slices.ContainsFunc(p.Recorded.Migration.Refusals, func(r committed.Refusal) bool { return policyNames([]string{name}, r.Operator) })
 		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
 		} else if !used {

@@ -169,10 +169,7 @@ func (w *Worker) openEngine(ctx context.Context, data string, e engine.Options, 
 	e.Worker = w.name.Name
 	e.StateDir = launch.StateDir(data, w.graph)
 	e.Services = services
-	var notice string
-	if w.graph, notice = launch.GraphForState(ctx, e); notice != "" {
-		e.Logger.Warn(notice)
-	}
+	w.graph = engine.GraphForPositions(ctx, e)
 	w.Link = program.NewLink(w.graph)
 	e.Graph, e.Services = w.graph, append(services, w.Link)
 	if w.pipeline, err = engine.Open(e); err != nil {

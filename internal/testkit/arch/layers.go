@@ -280,7 +280,7 @@ var Importers = map[string][]string{
 	"github.com/parquet-go/parquet-go":         {"connectors/codec/parquet"},
 	"github.com/minio/minio-go/v7":             {"internal/storage/objectstore"},
 	"github.com/eclipse/paho.golang":           {"connectors/mqtt"},
-	"github.com/expr-lang/expr":                {"internal/expr", "operators/internal/spelling"},
+	"github.com/expr-lang/expr":                {"internal/expr", "operators/internal/spelling", "engine/internal/migrate"},
 	"go.etcd.io/raft/v3":                       {"log/internal/meta/quorum", "log/internal/meta/raftlog", "log/internal/meta/host"},
 	"github.com/spf13/cobra":                   {"cli", "cli/internal/*"},
 	"github.com/prometheus/client_golang":      {"log", "log/internal/metrics", "internal/run/admin", "internal/run/pipemetrics"},
