@@ -30,11 +30,10 @@
 //   - Variables and secrets: environment.go, literal.go, redact.go, secretfiles.go, logger.go.
 //   - Edges and planning: resolve.go, order.go, merge.go, plan.go, policies.go, errorport.go, forward.go, columns.go.
 //   - Implicit operators: align.go, gather.go, stages.go.
-//   - Tables and databases: table.go, changes.go, changefeed.go, database.go, used.go.
+//   - Tables and databases: table.go, changes.go, changefeed.go, database.go, used.go, formatzone.go.
 //   - Event time and window results: eventtime.go, silence.go, dating.go, results.go, bywindow.go, maxage.go.
 //   - The verb sql, which package internal/sql lowers: sql*.go.
-//   - Variants of a graph, such as under the rules of an earlier release: copy.go, final.go, narrow.go, latecalls.go,
-//     legacy.go, fallback.go.
+//   - Variants of a graph: variant.go, copy.go, final.go, narrow.go, latecalls.go.
 //   - Several workers: workers.go, hops.go.
 //   - A pipeline's `charts` and `tests`: chart*.go, testcase.go, testrows.go, testundeclared.go, testupdate.go.
 //   - Warnings and descriptions: lint*.go, costlint.go, explain*.go, excerpt.go, docs.go, jsonschema.go.

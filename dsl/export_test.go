@@ -7,8 +7,8 @@ var CompileSchema = compileSchema
 // WithDefaults is the catalog with everything that is registered.
 func (c Catalog) WithDefaults() Catalog { return c.orDefault() }
 
-// Reparsed parses the graph's file again, as the engine does for other rules.
-func (g *Graph) Reparsed() (*Graph, error) { return g.reparse(g.rules) }
+// Reparsed parses the graph's file again, as the engine does for another variant.
+func (g *Graph) Reparsed() (*Graph, error) { return g.reparse(g.variant) }
 
 // Golden compares text with a file, or rewrites the file.
 var Golden = golden

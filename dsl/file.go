@@ -36,9 +36,9 @@ type reading struct {
 	errs      spec.Errors
 	count     int // errors found, including those beyond maxErrors
 
-	legacy   Legacy // see Graph.WithLegacy
-	partial  bool   // see ParseUpTo
-	hadSinks bool   // a partial file had sinks of its own
+	variant  Variant
+	partial  bool // see ParseUpTo
+	hadSinks bool // a partial file had sinks of its own
 
 	readFile func(string) ([]byte, error) // see Catalog.ReadFile
 	used     usedFiles

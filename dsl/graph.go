@@ -46,8 +46,8 @@ type Graph struct {
 	workersPos    spec.Pos    // of options.workers
 	chartWarnings spec.Errors // for Lint
 
-	withLegacy func(Legacy) (*Graph, error) // parses the file again; see WithLegacy
-	rules      Legacy                       // under which it was parsed
+	parseAs func(Variant) (*Graph, error) // parses the file again
+	variant Variant
 }
 
 // Kind is a node's role in the graph.

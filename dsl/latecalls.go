@@ -12,18 +12,18 @@ import (
 // gone. Their columns allow null, so it fails if something that reads them does not. The engine calls it with what the
 // log has recorded.
 func (g *Graph) WithLateCalls(late map[string]operator.LateCalls) (*Graph, error) {
-	rules, had := g.rules, map[string]operator.LateCalls{}
-	if rules.late != nil {
-		had = *rules.late
+	variant, had := g.variant, map[string]operator.LateCalls{}
+	if variant.late != nil {
+		had = *variant.late
 	}
 	if maps.EqualFunc(had, late, maps.Equal) {
 		return g, nil
 	}
-	if g.withLegacy == nil {
+	if g.parseAs == nil {
 		return nil, errors.New("the pipeline was not parsed from a file")
 	}
-	rules.late = &late
-	other, err := g.reparse(rules)
+	variant.late = &late
+	other, err := g.reparse(variant)
 	if err == nil {
 		other.Name, other.Options = g.Name, g.Options
 	}
@@ -31,15 +31,15 @@ func (g *Graph) WithLateCalls(late map[string]operator.LateCalls) (*Graph, error
 }
 
 // configOf returns the configuration that an operator is planned with.
-func (rules Legacy) configOf(n *Node) spec.Config {
+func (variant Variant) configOf(n *Node) spec.Config {
 	c := n.Config
 	if n.part != nil && c.Values != nil {
 		c.Values = maps.Clone(c.Values)
 		c.Values[operator.Generated] = spec.Value{Bool: true}
 	}
-	if rules.late != nil && len((*rules.late)[n.Name]) > 0 {
+	if variant.late != nil && len((*variant.late)[n.Name]) > 0 {
 		c.Values = maps.Clone(c.Values)
-		(*rules.late)[n.Name].AddTo(c)
+		(*variant.late)[n.Name].AddTo(c)
 		c.Values[operator.ShowLacking] = spec.Value{Bool: n.part != nil}
 	}
 	return c

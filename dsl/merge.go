@@ -43,7 +43,7 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 		switch {
 		case wide == nil:
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
-				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
+				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = mergeHint(m.schema, one.schema)
 			return m, false
 		case !r.checkMergedStars(d, m.schema, one.schema):
 			return m, false
@@ -67,6 +67,19 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 		m.late = m.late || one.late
 	}
 	return m, true
+}
+
+// mergeHint says how to give two inputs the same columns.
+func mergeHint(a, b *columnar.Schema) string {
+	for _, c := range a.Columns {
+		if i := b.Index(c.Name); i >= 0 {
+			kinds := []columnar.Kind{c.Type.Kind, b.Columns[i].Type.Kind}
+			if slices.Contains(kinds, columnar.Float64) && (slices.Contains(kinds, columnar.Decimal) || slices.Contains(kinds, columnar.Int64)) {
+				return "align the columns with map first; float(...) gives a float64"
+			}
+		}
+	}
+	return "align the columns with map first"
 }
 
 func isErrors(e Edge) bool { return e.From == nil || e.Port == errorsPort }

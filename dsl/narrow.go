@@ -31,7 +31,7 @@ func (g *Graph) WithNarrowJoins(names []string) *Graph {
 		}
 	}
 	prune(c)
-	c.rules.narrow = &names
+	c.variant.narrow = &names
 	narrowJoins(c, names)
 	return c
 }

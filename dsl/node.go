@@ -340,7 +340,6 @@ func (r *reader) readFormat(d *draft, v verb) {
 		return
 	}
 	d.Format = connectors.Format{Name: name, Config: r.config(format.Fields, at, pos, "format."+name), Default: d.format == nil}
-	r.legacy.applyToFormat(d.Node)
 }
 
 // formatHint answers a format that a verb lacks.

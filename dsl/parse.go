@@ -46,16 +46,16 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 //
 // The text can use other files only if the catalog has ReadFile. Their paths start at the folder of name.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
-	catalog = catalog.orDefault() // so that withLegacy has the same secrets and used files
-	g, err := parseWithFallback(name, text, catalog, Legacy{})
+	catalog = catalog.orDefault() // so that parseAs has the same secrets and used files
+	g, err := parse(name, text, catalog, Variant{})
 	if err == nil {
 		text := slices.Clone(text)
-		g.withLegacy = func(rules Legacy) (*Graph, error) { return parseWithFallback(name, text, catalog, rules) }
+		g.parseAs = func(variant Variant) (*Graph, error) { return parse(name, text, catalog, variant) }
 	}
 	return g, err
 }
 
-func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, error) {
+func parse(name string, text []byte, catalog Catalog, variant Variant) (*Graph, error) {
 	catalog = catalog.orDefault()
 	text = bom.Decode(text)
 	r := &reader{
@@ -67,7 +67,7 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 
 		unknownPorts: map[*spec.Error]unknownPort{},
 	}
-	r.legacy, r.partial = legacy, catalog.part != nil
+	r.variant, r.partial = variant, catalog.part != nil
 	t := parseTree(r.file, text)
 	if r.partial {
 		catalog.part.hadSinks = r.hadSinks

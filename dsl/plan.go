@@ -94,7 +94,7 @@ func (r *reader) planOperator(d *draft) {
 	if strings.HasSuffix(d.Name, gatherSuffix) {
 		s = operator.Gather
 	}
-	in := operators.PlanInput{Name: d.Name, Config: r.withUndeclared(r.legacy.configOf(d.Node)), ByCommit: r.byCommit(d), ReadOrder: inReadOrder(d.Node)}
+	in := operators.PlanInput{Name: d.Name, Config: r.withUndeclared(r.variant.configOf(d.Node)), ByCommit: r.byCommit(d), ReadOrder: inReadOrder(d.Node)}
 	var timed, untimed, undecided bool // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)

@@ -34,7 +34,7 @@ func (r *reader) record(d *draft) {
 			r.errorf(e.Pos, "duplicate-key", "%s already has a column %q", d.Name, e.Key).Hint = "choose another name"
 			continue
 		}
-		p, err := expr.Compile(e.Value.Text, rec.Parts, expr.Options{Deterministic: true, Zone: e.Value.Zone, FloatLiterals: e.Value.FloatLiterals})
+		p, err := expr.Compile(e.Value.Text, rec.Parts, expr.Options{Deterministic: true, Zone: e.Value.Zone})
 		if err != nil {
 			r.reportExprError(e.Value, explainPart(e.Value.Text, s.Record, err))
 			continue

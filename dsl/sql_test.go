@@ -89,7 +89,7 @@ func storedPlan(g *dsl.Graph) string {
 }
 
 // Each paragraph of plans.sql has spellings of one query, which must all store the same. The golden file is a storage
-// format: once a plan is released, a change to it needs a rule in Legacy.
+// format: once a plan is released, a change to it edits users' pipelines, and needs an upgrade step.
 func TestSQLPlans(t *testing.T) {
 	var all strings.Builder
 	for _, paragraph := range paragraphs(t, "testdata/sql/plans.sql") {
@@ -104,50 +104,6 @@ func TestSQLPlans(t *testing.T) {
 		}
 	}
 	dsl.Golden(t, "testdata/sql/plans.golden", all.String())
-}
-
-// The wanted layouts are those of release a31245e9.
-func TestSQLPlansOfARelease(t *testing.T) {
-	const first = "SELECT id, d FROM (SELECT id, at, lag(total) OVER (PARTITION BY city ORDER BY at) AS d FROM orders) o QUALIFY row_number() OVER (PARTITION BY id ORDER BY at) = 1"
-	for _, c := range []struct {
-		operator string
-		rules    dsl.Legacy
-		want     string
-	}{
-		{`q: {sql: "SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY total) FROM orders"}`, dsl.Legacy{ListedPercentiles: true}, "compute collect(total: int64)"},
-		{fmt.Sprintf("q: {sql: {query: %q, expire: 1d}}", first), dsl.Legacy{RankedFirstRows: true}, "q__top: top"},
-	} {
-		g := mustParse(t, shop(c.operator))
-		if former := g.WithLegacy(c.rules); former == nil || !strings.Contains(storedPlan(former), c.want) || strings.Contains(storedPlan(g), c.want) {
-			t.Errorf("%s: only the former rules must give %q", c.operator, c.want)
-		}
-	}
-}
-
-// The two instants of a repeated hour made two groups. State of a release that holds such groups keeps its rules.
-func TestLocalTimesOfARelease(t *testing.T) {
-	const query = `q: {sql: "SELECT at::timestamp AS local, count(*) AS n FROM orders GROUP BY 1"}`
-	for zone, differs := range map[string]bool{"UTC": false, "Europe/Berlin": true} {
-		g := mustParse(t, shop(query)+"\nzone: "+zone+"\n")
-		former := g.WithLegacy(dsl.Legacy{RoughLocalTimes: true})
-		if got := former != nil && storedPlan(former) != storedPlan(g); got != differs {
-			t.Errorf("in %s, the former rules give another plan: %t", zone, got)
-		}
-	}
-}
-
-// State whose keys a release has computed with other code keeps that code.
-func TestRoundedProductsAndLocalTextOfARelease(t *testing.T) {
-	for key, rules := range map[string]dsl.Legacy{
-		"round(total::numeric(18, 8) * id::numeric(18, 8), 2)":              {FloatProducts: true},
-		"round(coalesce(total::numeric(18, 8) * id::numeric(18, 8), 0), 2)": {FloatProducts: true},
-		"to_char(at AT TIME ZONE 'UTC', 'HH24')":                            {ZonedLocalText: true},
-	} {
-		g := mustParse(t, shopQuery("SELECT "+key+" AS k, count(*) AS n FROM orders GROUP BY 1")+"\nzone: Europe/Berlin\n")
-		if former := g.WithLegacy(rules); former == nil || storedPlan(former) == storedPlan(g) {
-			t.Errorf("%s: the former rules give the same plan", key)
-		}
-	}
 }
 
 // checkYAML checks that the file with the parts gives the same nodes as the file with the queries.

@@ -47,12 +47,8 @@ func (r *reader) lower(d *draft) {
 func (h *sqlHost) options() sql.Options {
 	q := h.owner.query
 	o := sql.Options{Name: q.name, Was: h.owner.Was, Zone: h.zone, KeepsUndeclared: h.keepsUndeclared}
-	o.Legacy.Integers = h.legacy.takesIntegers(q.name)
-	o.Legacy.ListedPercentiles, o.Legacy.RankedFirstRows = h.legacy.ListedPercentiles, h.legacy.RankedFirstRows
-	o.Legacy.RoughLocalTimes = h.legacy.RoughLocalTimes
-	o.Legacy.FloatProducts, o.Legacy.ZonedLocalText = h.legacy.FloatProducts, h.legacy.ZonedLocalText
-	if h.legacy.windows != nil {
-		o.Windows = *h.legacy.windows
+	if h.variant.windows != nil {
+		o.Windows = *h.variant.windows
 	}
 	if q.prompt != nil {
 		o.Prompt, o.KeepRows = true, true
@@ -157,7 +153,7 @@ func (h *sqlHost) add(k Kind, p sql.Part) (sql.Output, error) {
 		h.errorf(d.verbPos, "unknown-key", "this query needs the %s type %s, which is not registered", k, p.Verb).Hint = importHint(k)
 		return sql.Output{}, errReported
 	}
-	d.Config = h.partConfig(v, d)
+	d.Config = h.config(v.fields, h.tree(d.part.Config, d.part.Span), d.verbPos, d.Verb)
 	for i, name := range p.From {
 		if i == 0 || d.part.inputs != nil {
 			d.Inputs = append(d.Inputs, nil)
@@ -197,13 +193,6 @@ func (h *sqlHost) draft(k Kind, p sql.Part) *draft {
 	h.byName[d.Name] = d
 	h.added, q.parts = append(h.added, d), append(q.parts, d.Node)
 	return d
-}
-
-// partConfig reads the configuration of a part. The legacy rules for expressions are older than any query.
-func (h *sqlHost) partConfig(v verb, d *draft) spec.Config {
-	defer func(rules Legacy) { h.legacy = rules }(h.legacy)
-	h.legacy = Legacy{}
-	return h.config(v.fields, h.tree(d.part.Config, d.part.Span), d.verbPos, d.Verb)
 }
 
 // tree returns a value as if the file had it. What has no origin of its own is at the clause.

@@ -61,14 +61,3 @@ func TestQuotientsOfSums(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyQueriesThatDifferKeepIntegers(t *testing.T) {
-	g := mustParse(t, fmt.Sprintf(integersFile, "{sql: SELECT sum(wide) AS n FROM s}", "sum(n) / 2", "a"))
-	former := g.WithIntegerQueries(func(*dsl.Node) bool { return true })
-	if got := former.IntegerQueries(); !slices.Equal(got, []string{"q"}) || kindOfX(former) != columnar.Int64 {
-		t.Errorf("%v keep integers, and x is %s", got, kindOfX(former))
-	}
-	if today := former.WithIntegerQueries(func(*dsl.Node) bool { return false }); kindOfX(today) != columnar.Float64 {
-		t.Errorf("x stays %s", kindOfX(today))
-	}
-}

@@ -20,12 +20,12 @@ func (g *Graph) ChainsWindows() bool {
 // WithWindowOrder returns the same pipeline, in which the windows of each query keep the order that they have in
 // stored state, and new windows follow them. stored has the PartID of each part, by the name that the part had.
 func (g *Graph) WithWindowOrder(stored map[string]string) (*Graph, error) {
-	if g.withLegacy == nil {
+	if g.parseAs == nil {
 		return g, nil
 	}
-	rules := g.rules
-	rules.windows = &stored
-	other, err := g.reparse(rules)
+	variant := g.variant
+	variant.windows = &stored
+	other, err := g.reparse(variant)
 	if err != nil || !slices.EqualFunc(g.Nodes, other.Nodes, func(a, b *Node) bool { return a.part == nil || b.part != nil && a.part.ID == b.part.ID }) {
 		return other, err
 	}

@@ -37,10 +37,10 @@ type UpTo struct {
 // variables in them, unless a source has a pattern of topics. The graph ends in RowsSink, and failed rows go to ErrorsSink unless their policy is to drop them.
 // Late rows are only counted, since they stay in the input. Errors of u's functions are returned as they are.
 func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error) {
-	catalog = catalog.orDefault() // so that each attempt has the same used files
+	catalog = catalog.orDefault() // so that the whole file has the same used files
 	whole := catalog
 	catalog.part = &pipelinePart{UpTo: u}
-	g, err := parseWithFallback(name, text, catalog, Legacy{})
+	g, err := parse(name, text, catalog, Variant{})
 	if err = cmp.Or(catalog.part.err, err); err != nil {
 		return nil, err
 	}

@@ -46,14 +46,12 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 		v.Secret = field.Secret
 	case spec.Expr: // read above
 		v.Zone = f.zone
-		f.legacy.applyToExpression(&v)
 	default:
 		if field.Several && t.shape == isList {
 			f.joinItems(field, t, what, &v)
 			break
 		}
 		f.scalarValue(field, t, what, &v)
-		v.UnprefixedObjects = f.legacy.UnprefixedObjects
 	}
 	return v
 }
@@ -232,7 +230,6 @@ func (f *file) userMap(field spec.Field, t *tree, what string) []spec.Entry {
 		}
 		v := m.value.value(typ)
 		v.Zone = f.zone
-		f.legacy.applyToExpression(&v)
 		entries = append(entries, spec.Entry{Key: m.key, Pos: m.pos, Value: v})
 	}
 	return entries

@@ -111,12 +111,6 @@ func (c *checker) checkOnce(n ast.Node) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.opts.FloatLists && c.loose == 0 && out.info().t.kind.isDecimal() {
-		switch out.(type) {
-		case *rowCall, *closureCall:
-			out = c.as(kFloat, out)
-		}
-	}
 	c.addFormula(n)
 	folded, err := c.fold(out)
 	switch {

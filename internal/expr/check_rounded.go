@@ -55,7 +55,7 @@ func formulaOperands(n ast.Node) []ast.Node {
 // expectFormula gives each operation of an argument an empty formula, which addFormula completes. More than MaxDepth
 // operations get none, since the work for a row grows with the square of their number.
 func (c *checker) expectFormula(arg ast.Node) {
-	if c.opts.FloatLiterals { // stored keys were rounded from float64
+	if c.opts.floatLiterals {
 		return
 	}
 	var operations []ast.Node

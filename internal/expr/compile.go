@@ -21,8 +21,8 @@ func Compile(text string, schema *columnar.Schema, opts Options) (*Program, erro
 
 func compile(text string, schema *columnar.Schema, opts Options) (*Program, *Error) {
 	prog, err := compileTree(text, schema, opts)
-	if err != nil && !opts.FloatLiterals && strings.ContainsAny(text, ".eE") {
-		opts.FloatLiterals = true // a constant may be too large for a decimal
+	if err != nil && !opts.floatLiterals && strings.ContainsAny(text, ".eE") {
+		opts.floatLiterals = true // a constant may be too large for a decimal
 		if floats, floatErr := compileTree(text, schema, opts); floatErr == nil {
 			return floats, nil
 		}

@@ -22,7 +22,7 @@ func (c *checker) exactForm(n node) node {
 	if d, ok := literalDecimal(n); ok {
 		return d
 	}
-	if c.opts.FloatLiterals {
+	if c.opts.floatLiterals {
 		return nil
 	}
 	return n.info().exact
@@ -42,7 +42,7 @@ func (c *checker) exactly(n node) node {
 
 // addExactForm gives out, the typed tree of n, its exact form if it has one.
 func (c *checker) addExactForm(n ast.Node, out node) {
-	if c.opts.FloatLiterals || c.retyping || c.exactForm(out) != nil || !c.hasExactOperand(n) || !shapeOf(out).has(isFloat) {
+	if c.opts.floatLiterals || c.retyping || c.exactForm(out) != nil || !c.hasExactOperand(n) || !shapeOf(out).has(isFloat) {
 		return
 	}
 	c.retyping = true

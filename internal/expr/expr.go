@@ -35,19 +35,16 @@ type Options struct {
 	// that would exceed it fails. A unit is about a byte that a function reads or writes, and a regular
 	// expression takes the size of its program for each byte. Such a program runs in Rows mode.
 	MaxWork int64
-	// FloatLists makes a decimal that comes out of a list a float64, as it was in the second release.
-	// It is for pipelines whose state has that type.
-	FloatLists bool
-	// FloatLiterals makes an expression of literals, such as 1 + 0.15, a float64 even next to a decimal, as it
-	// was up to the third release. It is for pipelines whose state holds such values.
-	FloatLiterals bool
 	// UntypedJSON lets JSON be used without a conversion, as inside a closure: value.n > 1. Each row is then typed by
 	// itself, which is slower, and a value that does not fit is a row error.
 	UntypedJSON bool
 
 	results *map[*Call]string // see CompileAround; a pointer keeps Options comparable
 	part    ast.Node          // if not nil, it is compiled in place of the whole text; see CompileBounds
-	noFold  bool              // in tests: leave operations on constants to the evaluation
+	// floatLiterals makes an expression of literals, such as 1 + 0.15, a float64 even next to a decimal. It is set
+	// where decimals cannot serve: beside untyped JSON, and if a constant is too large for one.
+	floatLiterals bool
+	noFold        bool // in tests: leave operations on constants to the evaluation
 }
 
 // Mode is how a program is evaluated.

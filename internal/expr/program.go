@@ -35,7 +35,7 @@ func (p *Program) Canonical() string { return p.canonical }
 // Zone returns the name of Options.Zone if that is not UTC and the result depends on it, else "".
 func (p *Program) Zone() string { return p.zone }
 
-// ExactLiterals reports whether Options.FloatLiterals would make it another program.
+// ExactLiterals reports whether it computes an expression of literals, such as 1 + 0.15, as a decimal.
 func (p *Program) ExactLiterals() bool { return p.exactLiterals }
 
 // Type returns the type of the result, including its nullability.

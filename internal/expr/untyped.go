@@ -42,8 +42,8 @@ func (c *checker) withUntyped(at span, t typing, args ...node) (node, *Error) {
 	if len(args) > maxUntypedArgs || !slices.ContainsFunc(args, func(n node) bool { return n.info().t.kind == kAny }) {
 		return t(c, args)
 	}
-	defer func(was bool) { c.opts.FloatLiterals = was }(c.opts.FloatLiterals)
-	c.opts.FloatLiterals = true // JSON has no decimals, and a product with 1 + 0.15 is known to be a float64
+	defer func(was bool) { c.opts.floatLiterals = was }(c.opts.floatLiterals)
+	c.opts.floatLiterals = true // JSON has no decimals, and a product with 1 + 0.15 is known to be a float64
 	n := &untypedCall{rowOnly: newRowOnly(untyped, at, args...), typing: t, slot: c.slots, opts: c.opts, loose: c.loose}
 	c.slots += len(args)
 	var kinds []kind

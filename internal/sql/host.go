@@ -79,7 +79,6 @@ type Options struct {
 	KeepRows bool
 	// KeepsUndeclared is set if a source of the pipeline declares "*": json.
 	KeepsUndeclared bool
-	Legacy          Legacy
 	// Windows has, by name, the Part.ID of the windows that have state. They keep their order.
 	Windows map[string]string
 
@@ -93,13 +92,6 @@ type Options struct {
 	DayFirst bool
 	// SkipErrors is set for a prompt that goes on without the rows that fail.
 	SkipErrors bool
-}
-
-// Legacy selects the lowerings of earlier releases.
-type Legacy struct {
-	translate.Legacy
-	// RankedFirstRows lowers the first row of each key to top, even with Options.Expire.
-	RankedFirstRows bool
 }
 
 // A Result describes a lowered query. Its last part is a map.

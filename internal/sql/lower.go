@@ -27,7 +27,7 @@ func Lower(s *syntax.Statement, host Host, o Options) (result *Result, err error
 		}
 	}()
 	result = &Result{Limit: -1, Classes: translate.Classes{}}
-	constants := translate.Env{Schema: must(columnar.NewSchema()), Quote: s.Quote, Zone: o.Zone, Now: o.Now, DayFirst: o.DayFirst, Note: result.note, Legacy: o.Legacy.Legacy}
+	constants := translate.Env{Schema: must(columnar.NewSchema()), Quote: s.Quote, Zone: o.Zone, Now: o.Now, DayFirst: o.DayFirst, Note: result.note}
 	b := &binder{input: host.Input, constants: constants, ctes: map[*syntax.CTE]*cte{}, tableKeys: map[int][]int{}, skipsErrors: o.SkipErrors}
 	if o.Prompt && !o.Now.IsZero() {
 		b.presumedKeys = map[int]int{}

@@ -32,11 +32,7 @@ func (b *binder) scan(source *syntax.Source) relation {
 		id := b.newColumn()
 		ids[entry.Name] = id
 		s.has[id] = true
-		c := column{name: entry.Name, sql: "the column " + entry.Name + " of " + table}
-		if !b.constants.Integers {
-			c.typ = in.Classes.TypeOf(in.Schema, entry)
-		}
-		s.columns[id] = c
+		s.columns[id] = column{name: entry.Name, sql: "the column " + entry.Name + " of " + table, typ: in.Classes.TypeOf(in.Schema, entry)}
 		r.fields = append(r.fields, field{table: table, source: qualified, name: entry.Name, value: columnAt(source.Span, id),
 			undeclared: undeclared.IsEntry(in.Schema, entry)})
 	}

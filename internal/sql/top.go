@@ -74,7 +74,7 @@ func (t *top) emit(e *emitter, r *rows) *rows {
 	case single && byTime && order[0].Desc:
 		e.noteDatedKeys(r, x.Over.PartitionBy, true)
 		return t.latest(e, r, by)
-	case single && (byTime || order == nil && r.isTimed()) && e.expires() && !e.options.Legacy.RankedFirstRows:
+	case single && (byTime || order == nil && r.isTimed()) && e.expires():
 		return t.first(e, r, by)
 	case t.deduplicates(e, r):
 		e.noteDeduplication(r, x)

@@ -120,13 +120,6 @@ type Value struct {
 	Sub      *Config        // Mapping
 	List     []Config       // List
 
-	// FloatLists and FloatLiterals are the expr.Options to compile an Expr with.
-	FloatLists, FloatLiterals bool
-	// NoEmptyRow and UntriedArguments are the rules of dsl.Legacy for an Expr that an aggregate computes.
-	NoEmptyRow, UntriedArguments bool
-	// UnprefixedObjects is the rule of dsl.Legacy for a join's prefix.
-	UnprefixedObjects bool
-
 	// Locate maps a rune offset in Text to a position in the file; it knows about YAML's
 	// quoting and block scalars. Nil where Text does not come from a file.
 	Locate func(runeOffset int) Pos

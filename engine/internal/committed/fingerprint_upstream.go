@@ -96,7 +96,7 @@ func isFormatOf(source *dsl.Node, recorded string) bool {
 }
 
 func describeFormat(w io.Writer, source *dsl.Node, moreOptions ...string) {
-	fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(dsl.Legacy{}))
+	fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone())
 	describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
 	describeConfig(w, rowOptions(source, moreOptions), nil)
 }

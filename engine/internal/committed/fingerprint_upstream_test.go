@@ -19,7 +19,7 @@ sinks: {o: {from: s, topic: out}}`), dsl.Catalog{})
 			t.Fatal(err)
 		}
 		for _, options := range []string{"", `"changes":("inserts")`} {
-			recorded := digest(func(w io.Writer) { fmt.Fprintf(w, "%q in %q\n%s", "", g.Nodes[0].FormatZone(dsl.Legacy{}), options) })
+			recorded := digest(func(w io.Writer) { fmt.Fprintf(w, "%q in %q\n%s", "", g.Nodes[0].FormatZone(), options) })
 			if isFormatOf(g.Nodes[0], recorded) != same {
 				t.Errorf("changes: %s, recorded with %q: want the same format: %t", changes, options, same)
 			}

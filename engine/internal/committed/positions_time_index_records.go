@@ -159,7 +159,7 @@ func describeTimeColumn(w io.Writer, source *dsl.Node, i int) {
 	column := source.Schema.Columns[i]
 	fmt.Fprintf(w, "column %q %q\n", column.Name, column.Path())
 	if column.Type.Kind == columnar.Timestamp {
-		fmt.Fprintf(w, "%s in %q\n", column.Type.Unit, source.FormatZone(dsl.Legacy{}))
+		fmt.Fprintf(w, "%s in %q\n", column.Type.Unit, source.FormatZone())
 	}
 }
 

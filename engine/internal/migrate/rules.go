@@ -149,7 +149,7 @@ func hasOtherExpressions(p *Pipeline, n *dsl.Node) bool {
 func readsZonedDebezium(p *Pipeline, n *dsl.Node) bool {
 	return !plan.ReadsOnlyTables(n) && slices.ContainsFunc(upstreamOf(p, n), func(source *dsl.Node) bool {
 		return source.Kind == dsl.Source && source.Format.Name == "debezium" && !source.Format.Config.Values["zone"].Set &&
-			source.FormatZone(dsl.Legacy{}).String() != time.UTC.String()
+			source.FormatZone().String() != time.UTC.String()
 	})
 }
 

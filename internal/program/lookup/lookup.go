@@ -93,7 +93,7 @@ func NewAnswer(columns []*columnar.Buffer) (a Answer) {
 
 // Compile compiles an argument. Its errors have the position of v.
 func Compile(v spec.Value, text string, input *columnar.Schema) (*expr.Program, error) {
-	p, err := expr.Compile(text, input, expr.Options{Deterministic: true, Zone: v.Zone, FloatLists: v.FloatLists, FloatLiterals: v.FloatLiterals})
+	p, err := expr.Compile(text, input, expr.Options{Deterministic: true, Zone: v.Zone})
 	if e, ok := errors.AsType[*expr.Error](err); ok {
 		return nil, &spec.Error{Pos: v.At(e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule}
 	}

@@ -78,7 +78,7 @@ func testFrom(g *dsl.Graph, n *dsl.Node, keys keyColumns) keyTest {
 	switch {
 	case n.Verb == "filter":
 		where := n.Config.Get("where")
-		options := expr.Options{Deterministic: true, Zone: where.Zone, FloatLists: where.FloatLists, FloatLiterals: where.FloatLiterals}
+		options := expr.Options{Deterministic: true, Zone: where.Zone}
 		return combine(testTerms(expr.CompileTerms(where.Text, n.Schema, options), n.Schema, keys), later, followedBy)
 	case n.Op.MayFail:
 		return keyTest{best: mayFail}

@@ -188,8 +188,11 @@ func (t *translator) refuseArguments(name string, args []term) term {
 	for _, x := range args {
 		given = append(given, x.SQL())
 	}
-	t.refuse(t.at, "type-mismatch", "it takes "+strings.Join(signatures, " or ")+"; CAST(... AS type) converts a value",
-		"%s does not take (%s)", name, strings.Join(given, ", "))
+	hint := "it takes " + strings.Join(signatures, " or ") + "; CAST(... AS type) converts a value"
+	if slices.ContainsFunc(args, func(x term) bool { return x.divided != nil }) {
+		hint += ", and div(a, b) divides without a fraction"
+	}
+	t.refuse(t.at, "type-mismatch", hint, "%s does not take (%s)", name, strings.Join(given, ", "))
 	diagnosis.WithKind(t.err, kind)
 	return term{}
 }

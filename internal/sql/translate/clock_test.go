@@ -97,13 +97,13 @@ func checkLocalBound(t *testing.T, sql string, change time.Time) {
 		must(t, err)
 		return bounds
 	}
-	former := env
-	former.RoughLocalTimes = true
+	steady := env // its zone never changes its offset, so its code is the simplest
+	steady.Zone = time.UTC
 	bounds := compileBounds(env)
-	for i, b := range compileBounds(former) {
+	for i, b := range compileBounds(steady) {
 		was, _ := b.FirstKept(change.UnixMicro())
 		if is, _ := bounds[i].FirstKept(change.UnixMicro()); was != "" && is != was {
-			t.Errorf("a rebuild no longer knows which old rows it can do without")
+			t.Errorf("a rebuild does not know which old rows it can do without")
 		}
 	}
 

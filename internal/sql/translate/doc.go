@@ -1,8 +1,7 @@
 // Package translate turns SQL's expressions into those of a pipeline, with PostgreSQL's meaning. Their names must have been
 // resolved to columns, and their subqueries replaced. It asks package expr for types. All errors are of type *syntax.Error.
 //
-// The code that it generates is part of the layouts of state, so a change to it needs a rule in dsl.Legacy. It depends on
-// neither the spelling of the SQL nor on which columns allow null.
+// The code that it generates depends on neither the spelling of the SQL nor on which columns allow null.
 //
 // The translation works from the leaves up. Each piece of SQL becomes a term, which holds code in the language of
 // package expr, and its type. Most functions are entries of one table, from which docs/reference/sql-functions.md is

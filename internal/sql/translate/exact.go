@@ -48,7 +48,7 @@ func (x term) forRounding() term {
 func (t *translator) withExactForm(out term, op string, a, b term) term {
 	a, leftIsExact := a.exactOperand()
 	b, rightIsExact := b.exactOperand()
-	if !out.isFloat() || !leftIsExact || !rightIsExact || op == "%" || t.FloatProducts {
+	if !out.isFloat() || !leftIsExact || !rightIsExact || op == "%" {
 		return out
 	}
 	if op == "/" {

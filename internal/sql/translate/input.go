@@ -89,7 +89,7 @@ func (x term) partOf(whole Type, member string) term {
 
 // nativeResult returns the result of a function that PostgreSQL does not have.
 func (t *translator) nativeResult(x term) term {
-	if x.isWhole() && !t.Integers {
+	if x.isWhole() {
 		x.Class = bigint
 	}
 	return x

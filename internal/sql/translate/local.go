@@ -22,7 +22,7 @@ type localTime struct {
 // zoneChanges reports whether the zone changes its offset from 1970 to 2040, and whether a change is odd: it skips or
 // repeats anything else than whole hours inside a day.
 func (t *translator) zoneChanges() (changes, odd bool) {
-	if t.RoughLocalTimes || t.inUTC() {
+	if t.inUTC() {
 		return false, false
 	}
 	for at := time.Unix(0, 0).In(t.Zone); at.Year() < 2040; at = at.AddDate(0, 0, 2) {
@@ -136,11 +136,8 @@ var clockCall = regexp.MustCompile(`\b((?:date|year|month|day|weekday|iso_year|i
 
 // forClock returns the cheapest form of x that has its date and time of day. Only onClock can read it.
 func (t *translator) forClock(x term) term {
-	switch {
-	case !x.maySkip():
+	if !x.maySkip() {
 		return x.rough()
-	case t.ZonedLocalText:
-		return x
 	}
 	out := t.wallInUTC(x)
 	out.Local, out.InUTC = true, true

@@ -99,7 +99,7 @@ func (t *translator) sorted(of sortKey) term {
 func (t *translator) discrete(of sortKey, fraction float64) term {
 	const name = "percentile_disc"
 	exactly := func(f float64) term { return constantTerm(strconv.FormatFloat(f, 'g', -1, 64), doubleType) }
-	if t.ListedPercentiles || funcnames.IsOwn(name) || !of.isNumber() && !of.isInterval() && !of.isTime() {
+	if funcnames.IsOwn(name) || !of.isNumber() && !of.isInterval() && !of.isTime() {
 		return t.build("len($1) > 0 ? $1[int(ceil(len($1) * $2)) - int($2 > 0)] : nil", t.sorted(of), exactly(fraction)).like(of.Type)
 	}
 	switch {

@@ -41,12 +41,7 @@ func (t *translator) now([]term) term {
 			"for FILTER or CASE, select the recent rows or groups in such a subquery, and LEFT JOIN that")
 }
 
-func (t *translator) localNow([]term) term {
-	if t.RoughLocalTimes {
-		return t.now(nil)
-	}
-	return t.withoutZone(t.now(nil))
-}
+func (t *translator) localNow([]term) term { return t.withoutZone(t.now(nil)) }
 
 func (t *translator) today([]term) term { return t.build("date($1)", t.now(nil)) }
 

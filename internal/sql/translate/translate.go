@@ -26,22 +26,6 @@ type Env struct {
 	DayFirst bool
 	// Note gets remarks for lint. It can be nil.
 	Note func(*syntax.Error)
-	Legacy
-}
-
-// Legacy selects the translations of earlier releases.
-type Legacy struct {
-	// Integers makes an int64 an integer, and not a bigint, unless the query itself has computed it.
-	Integers bool
-	// ListedPercentiles makes percentile_disc collect a list.
-	ListedPercentiles bool
-	// RoughLocalTimes leaves a timestamp without time zone either instant of a repeated time, and moves a skipped one.
-	// It also makes localtimestamp a timestamptz.
-	RoughLocalTimes bool
-	// FloatProducts rounds a product of more than maxScale places from its float64.
-	FloatProducts bool
-	// ZonedLocalText formats a timestamp without time zone from its instant, which fails for a skipped time.
-	ZonedLocalText bool
 }
 
 // A Value is a translated expression.

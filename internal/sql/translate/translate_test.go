@@ -178,21 +178,17 @@ func TestLocalTimes(t *testing.T) {
 	const skipped = "the zone Europe/Berlin skips this time, so a timestamp without time zone cannot hold it; run the query in the zone UTC"
 	for _, c := range []struct {
 		zone, sql string
-		rough     bool
 		want      string // the code, or its message
 	}{
-		{"UTC", "at::timestamp", false, "at"},
-		{"Asia/Tokyo", "at::timestamp", false, "at"},
-		{"Europe/Berlin", "at::timestamp", true, "at"},
-		{"Europe/Berlin", "at AT TIME ZONE 'UTC'", false, skipped},
-		{"Europe/Berlin", "at::timestamp > now()::timestamp - INTERVAL '1 day'", true, "at > add_days(now(), -1)"},
-		{"Europe/Berlin", "at > localtimestamp - INTERVAL '1 hour'", true, `at > now() - duration("1h")`},
-		{"Asia/Tokyo", "at > localtimestamp - INTERVAL '1 hour'", false, `at > now() - duration("1h")`},
-		{"Asia/Tokyo", "localtimestamp AT TIME ZONE 'UTC'", false, `timestamp(format_time(now(), "%F %T.%f"), "UTC")`},
+		{"UTC", "at::timestamp", "at"},
+		{"Asia/Tokyo", "at::timestamp", "at"},
+		{"Europe/Berlin", "at AT TIME ZONE 'UTC'", skipped},
+		{"Asia/Tokyo", "at > localtimestamp - INTERVAL '1 hour'", `at > now() - duration("1h")`},
+		{"Asia/Tokyo", "localtimestamp AT TIME ZONE 'UTC'", `timestamp(format_time(now(), "%F %T.%f"), "UTC")`},
 	} {
 		env, tree := parse(t, schemaOf(t), c.sql)
 		env.Zone, _ = calendar.Zone(c.zone)
-		env.Clock, env.RoughLocalTimes = true, c.rough
+		env.Clock = true
 		v, err := env.Expr(tree)
 		must(t, err)
 		if v.Code != c.want && !strings.Contains(v.Code, `fail("`+c.want+`")`) {

@@ -30,7 +30,7 @@ func Compile(v spec.Value, text string, from int, schema *columnar.Schema, want 
 
 // Options returns the options with which to compile the expression in v.
 func Options(v spec.Value) expr.Options {
-	return expr.Options{Deterministic: true, Zone: v.Zone, FloatLists: v.FloatLists, FloatLiterals: v.FloatLiterals}
+	return expr.Options{Deterministic: true, Zone: v.Zone}
 }
 
 // WithPosition converts an error from package expr into one with a file position.

@@ -33,7 +33,7 @@ func markUntried(entries []*entry, identities map[*expr.Call]string) {
 // nullOnFailure returns the program of a call's argument. If the call stands inside try(), the returned program gives
 // null where p fails, and the argument is appended to c.triedArguments.
 func (c *computation) nullOnFailure(p *expr.Program, parsed *expr.Call, v spec.Value, schema *columnar.Schema) (*expr.Program, error) {
-	if !parsed.Tried || !p.MayFail() || v.UntriedArguments {
+	if !parsed.Tried || !p.MayFail() {
 		return p, nil
 	}
 	guarded, err := expr.Compile("try("+p.Text()+")", schema, verb.ObjectOptions(v))

@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/verb"
-	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -21,18 +20,13 @@ import (
 // emptyColumn is 1 in the row for no input, and else 0. It exists only for expressions that would fail in that row.
 const emptyColumn = "no rows"
 
-// planEmptyRow gives the computation a result for no input, which makes most columns nullable. The state and readers of
-// a pipeline from before that rule may need the old types; see spec.Value.NoEmptyRow.
-func (c *computation) planEmptyRow(compute spec.Value) {
+// planEmptyRow gives the computation a result for no input, which makes most columns nullable.
+func (c *computation) planEmptyRow() {
 	columns := slices.Clone(c.columns)
 	for i := range columns {
 		columns[i].Type.Nullable = columns[i].Type.Nullable || !c.calls[i].plan.Counts
 	}
 	failing := c.failingWhenEmpty(columns)
-	sameType := func(a, b columnar.Column) bool { return a.Type.Nullable == b.Type.Nullable }
-	if compute.Map[0].Value.NoEmptyRow && (len(failing) > 0 || !slices.EqualFunc(columns, c.columns, sameType)) {
-		return
-	}
 	c.emptyRow, c.columns = true, columns
 	if len(failing) == 0 {
 		return

@@ -58,7 +58,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key, final bool)
 		return nil, err
 	}
 	if (ofTable || in.Config.Values[question.EmptyRow].Bool) && len(key) == 0 {
-		compute.planEmptyRow(list)
+		compute.planEmptyRow()
 	}
 	output, err := columnar.NewSchema(slices.Concat(by.Columns, compute.columns)...)
 	if err != nil {

@@ -277,7 +277,7 @@ func pairColumns(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept 
 // withPrefix renames a column, or the object of which it is a member.
 func withPrefix(prefix spec.Value, c columnar.Column) columnar.Column {
 	path := c.Path()
-	if path == nil || prefix.UnprefixedObjects {
+	if path == nil {
 		c.Name = prefix.Text + c.Name
 		return c
 	}
