@@ -22,15 +22,19 @@ func TestRewordingChangesNoPlan(t *testing.T) {
 		shops    = "shops: {from: paid, table: {key: shop, order: amount}}"
 		largest  = "largest: {from: paid, top: {by: [city], rows: 2, order: amount desc, window: {tumbling: 1d}}}"
 		ranked   = "ranked: {from: shops, over: {by: [city], order: amount desc, compute: {place: rank()}}}"
-		joined   = "joined: {from: {left: shops, right: total}, join: {on: city, where: amount > n}}"
+		cities   = "cities: {from: paid, aggregate: {by: city, compute: {n: count()}}}"
+		joined   = "joined: {from: {left: shops, right: cities}, join: {on: city, where: amount > n}}"
 		pairs    = "pairs: {from: {left: paid, right: first}, join: {on: city, within: 1h, prefix: other_}}"
 		selected = "selected: {sql: 'SELECT shop, sum(amount) * 2 AS twice FROM paid GROUP BY shop'}"
 	)
 	files := []string{
-		fileOf(total, best, shops, ranked, joined), fileOf(daily, days, weekly), fileOf(early, overall),
+		fileOf(total, best, shops, ranked, cities, joined), fileOf(daily, days, weekly), fileOf(early, overall),
 		fileOf(hopping, visits, largest), fileOf(recent, hourly, running), fileOf(first, pairs, selected),
 	}
-	edits := []edit{noEdit, newFilter, newKey, newCall, replacing("1d", "7d"), replacing("72h", "24h"), replacing("* 2", "* 3")}
+	edits := []edit{
+		noEdit, newFilter, newKey, newCall, replacing("tumbling: 1d", "tumbling: 7d"), replacing("last: 1d", "last: 7d"),
+		replacing("72h", "24h"), replacing("* 2", "* 3"),
+	}
 	scramble := func(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 	plain := statelayout.Reword
 	defer func() { statelayout.Reword = plain }()
