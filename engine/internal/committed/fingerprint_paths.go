@@ -211,7 +211,7 @@ func (fp *Fingerprinter) HadWholeTable(n *dsl.Node, input int, source *dsl.Node,
 
 // SameFormat reports whether an operator's state was built from a source as it is read now.
 func (fp *Fingerprinter) SameFormat(n, source *dsl.Node, last *Record) bool {
-	return last.Fingerprints != nil && isFormatOf(source, last.Fingerprints.Formats[fp.names.Of(n)+" "+fp.names.Of(source)])
+	return last.Fingerprints != nil && last.Fingerprints.Formats[fp.names.Of(n)+" "+fp.names.Of(source)] == FormatHash(source)
 }
 
 // SameStream reports whether all rows that an operator.Lister stores of a stream input came by the path that they would

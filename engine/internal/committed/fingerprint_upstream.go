@@ -81,18 +81,14 @@ func (fp *Fingerprinter) SourceFormats(n *dsl.Node) map[string]string {
 		if source.Kind != dsl.Source {
 			continue
 		}
-		formats[fp.names.Of(n)+" "+fp.names.Of(source)] = digest(func(w io.Writer) { describeFormat(w, source) })
+		formats[fp.names.Of(n)+" "+fp.names.Of(source)] = FormatHash(source)
 	}
 	return formats
 }
 
-// isFormatOf reports whether a recorded hash is that of a source's format. Releases up to v0.3.0 supplied a database's
-// `changes: inserts`, and hashed it only if the file stated it, so both hashes mean that.
-func isFormatOf(source *dsl.Node, recorded string) bool {
-	hash := func(options ...string) string {
-		return digest(func(w io.Writer) { describeFormat(w, source, options...) })
-	}
-	return recorded == hash() || source.Config.Values["changes"].Text == "inserts" && recorded == hash("changes")
+// FormatHash returns a hash of how a source's data becomes rows. It also covers the source's settings in moreOptions.
+func FormatHash(source *dsl.Node, moreOptions ...string) string {
+	return digest(func(w io.Writer) { describeFormat(w, source, moreOptions...) })
 }
 
 func describeFormat(w io.Writer, source *dsl.Node, moreOptions ...string) {
@@ -118,7 +114,7 @@ func (fp *Fingerprinter) FormatsOfState(n *dsl.Node, last *Record) map[string]st
 	}
 	for _, source := range plan.UpstreamOf(fp.plan.Graph, []*dsl.Node{n}) {
 		id := fp.names.Of(n) + " " + fp.names.Of(source)
-		if recorded := last.Fingerprints.Formats[id]; source.Kind == dsl.Source && formats[id] != "" && recorded != "" && !isFormatOf(source, recorded) {
+		if recorded := last.Fingerprints.Formats[id]; source.Kind == dsl.Source && formats[id] != "" && recorded != "" {
 			formats[id] = recorded
 		}
 	}

@@ -27,6 +27,7 @@ var steps = []func(context.Context, *Pipeline) error{
 
 	// Layouts and their hashes.
 	raiseLayouts,
+	raiseSourceFormats,
 
 	// What is still missing gets the hashes of the present format.
 	addLayoutHashes,
