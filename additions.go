@@ -122,7 +122,7 @@ var ErrNotFound = lookup.ErrNotFound
 // share a call and its cached answer, and an epoch can be repeated, so fn should only read. An error is retried,
 // and holds the pipeline if it lasts. The row fails instead if the error is Permanent, or if fn panics.
 //
-// The verb has the keys of the built-in lookup for concurrency, retries and the cache; see docs/guide/call-services.md.
+// The verb has the keys of the built-in lookup for concurrency, retries and the cache; see docs/guide/http.md.
 func Lookup[In, Out any](name string, fn func(ctx context.Context, in In) (Out, error), opts ...Option) {
 	s, err := typed.Lookup(name, apply(opts).summary, fn)
 	if err == nil {

@@ -28,7 +28,7 @@ func TestDocs(t *testing.T) {
 		"done. `--output` (`-o`) takes `text`, the default, or `json`, and `--yes` (`-y`) skips the request for\n" +
 		"confirmation. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
 		"prints a script that completes commands, flags, topics, groups and settings.\n\n" +
-		"Flags that several commands share come first. A [profile](../guide/terminal.md#profiles) can keep the connection flags.\n")
+		"Flags that several commands share come first. A [profile](../guide/install.md#profiles) can keep the connection flags.\n")
 	root := rootCommand(term.New(nil, nil, nil), false)
 	root.SetContext(context.Background())
 	connecting := &cobra.Command{}

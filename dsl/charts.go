@@ -34,7 +34,7 @@ const (
 
 var chartFields = []spec.Field{
 	{Name: "from", Type: spec.String, Example: "hourly", Doc: "A `topic` sink, the component that feeds one, or a [copied table's topic](../guide/databases.md#chart-and-query-the-tables). A chart needs this or `sql`."},
-	{Name: "sql", Type: spec.String, Doc: "A [`SELECT` of such sinks](../guide/dashboards.md#a-chart-in-sql), in place of `from` and of the keys from `where` to `limit`."},
+	{Name: "sql", Type: spec.String, Doc: "A [`SELECT` of such sinks](../guide/console.md#a-chart-in-sql), in place of `from` and of the keys from `where` to `limit`."},
 	{Name: "show", Type: spec.Enum, Values: []string{showLine, showStacked, showBar, showNumber, showTable}, Required: true, Example: showLine,
 		Doc: "How the rows are drawn. A `line` runs along the time column. So do `stacked` bars, which take the same keys. A `number` shows one row, by default the newest."},
 	{Name: "title", Type: spec.String, Doc: "The heading; the chart's name if omitted."},
@@ -49,7 +49,7 @@ var chartFields = []spec.Field{
 	{Name: "having", Type: spec.Expr, Doc: "Filters the results of `compute`."},
 	{Name: "order", Type: spec.Names, Example: "revenue desc", Doc: "Sorts by these columns. By default the longest bar and a table's newest row come first."},
 	{Name: "limit", Type: spec.Int, Min: "1", Max: "10000", Doc: "The most bars, or rows of a table; 20 if omitted. No more than 50 bars are drawn. A `line` keeps this many of its newest rows, however old they are."},
-	{Name: "compare", Type: spec.Boolean, Default: "false", Doc: "A `number` also shows its [change against the period before](../guide/dashboards.md#changes-and-thresholds)."},
+	{Name: "compare", Type: spec.Boolean, Default: "false", Doc: "A `number` also shows its [change against the period before](../guide/console.md#changes-and-thresholds)."},
 	{Name: "warn", Type: spec.Mapping, Fields: thresholdFields, Example: "{above: 100}", Doc: "Beyond these bounds a `number` turns amber, and says so."},
 	{Name: "critical", Type: spec.Mapping, Fields: thresholdFields, Example: "{above: 500}", Doc: "Beyond these bounds a `number` turns red, and says so."},
 }

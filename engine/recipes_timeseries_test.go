@@ -29,7 +29,7 @@ var tickSymbols = []string{"ACME", "BOLT", "CORK"}
 
 // TestRecipesForTimeSeries runs the blocks of the page as they stand, on a backlog.
 func TestRecipesForTimeSeries(t *testing.T) {
-	page, err := os.ReadFile("../docs/guide/time-series.md")
+	page, err := os.ReadFile("../docs/guide/recipes.md")
 	noError(t, err)
 	files, options := map[string]string{}, dsl.Options{}
 	for _, block := range regexp.MustCompile("(?s)```yaml\n(pipeline: (\\w+).*?)```").FindAllStringSubmatch(string(page), -1) {

@@ -112,7 +112,7 @@ func readmeBlock(t *testing.T, language string) string {
 // TestCommonCommandsExist asks every command that the guide's overview lists for its help.
 func TestCommonCommandsExist(t *testing.T) {
 	n := 0
-	for _, block := range blocks(t, "../docs/guide/terminal.md", "") {
+	for _, block := range blocks(t, "../docs/guide/install.md", "") {
 		for _, line := range block {
 			words := strings.Fields(line)
 			if len(words) < 2 || words[0] != "millrace" {

@@ -35,7 +35,7 @@ func onCluster(op acl.Operation) right { return right{op, acl.Cluster, acl.Clust
 type need []right
 
 // requirement is what a request takes in all. The table below is what Kafka's brokers
-// check; docs/reference/permissions.md shows it, and TestRights holds every row against a node.
+// check; docs/reference/security.md shows it, and TestRights holds every row against a node.
 type requirement struct {
 	key   int16
 	what  string // the case, if the key has several
@@ -219,9 +219,9 @@ func TestEveryKeyHasRights(t *testing.T) {
 	}
 }
 
-// TestRightsAreDocumented holds the table of docs/reference/permissions.md against this one.
+// TestRightsAreDocumented holds the table of docs/reference/security.md against this one.
 func TestRightsAreDocumented(t *testing.T) {
-	const file, begin, end = "../docs/reference/permissions.md", "<!-- rights -->\n", "<!-- /rights -->\n"
+	const file, begin, end = "../docs/reference/security.md", "<!-- rights -->\n", "<!-- /rights -->\n"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -187,7 +187,7 @@ func settingsTable() string {
 		case upper == lower || defaults[upper] == "" || defaults[lower] == "":
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Key, s.Default, s.Effect)
 		case s.Key == lower:
-			fmt.Fprintf(&b, "| `%s`, `%s` | %s, %s | bounds for a [group's own value](groups.md) |\n", lower, upper, s.Default, defaults[upper])
+			fmt.Fprintf(&b, "| `%s`, `%s` | %s, %s | bounds for a [group's own value](settings.md#consumer-groups) |\n", lower, upper, s.Default, defaults[upper])
 		}
 	}
 	b.WriteString("\n## Topic configs\n\n| config | default | what it is |\n|---|---|---|\n")

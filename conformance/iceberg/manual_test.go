@@ -51,7 +51,7 @@ sinks:
 		j.add("from (values " + edits + ") t(id, name)")
 		j.succeeds("run")
 	}
-	_, view, _ := strings.Cut(l.sqlIn("docs/guide/iceberg.md"), " AS\n")
+	_, view, _ := strings.Cut(l.sqlIn("docs/guide/lake.md"), " AS\n")
 	l.must("compare", allReaders, "web.user_changes", strings.Replace(view, "web.user_changes", "scan", 1), "values (1, 'kept'), (2, 'changed')")
 	l.must("audit", "web.user_changes")
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/conformance/rig"
 )
 
-// guide is the pipeline of docs/guide/outside-changes.md. Its target is on another server, which is never set back.
+// guide is the pipeline of docs/guide/databases.md. Its target is on another server, which is never set back.
 type guide struct {
 	*database
 	target *database
@@ -34,7 +34,7 @@ const plainRun = "millrace run shop.yaml --data shop.data"
 
 // TestTheGuideToOutsideChanges takes one pipeline through each event, message and remedy of the page's table.
 func TestTheGuideToOutsideChanges(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guide/outside-changes.md")
+	page, err := os.ReadFile("../../docs/guide/databases.md")
 	if err != nil {
 		t.Fatal(err)
 	}

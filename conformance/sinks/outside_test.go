@@ -61,7 +61,7 @@ sinks: {%s}
 	if said += out; (err == nil) != succeeds {
 		g.t.Fatalf("%s: %v\n%s", line, err, said)
 	}
-	guide, err := os.ReadFile("../../docs/guide/outside-changes.md")
+	guide, err := os.ReadFile("../../docs/guide/databases.md")
 	for _, want := range words {
 		if !strings.Contains(said, want) || !strings.Contains(string(guide), want) {
 			g.t.Errorf("%s: want %q in the guide (%v), and in:\n%s", line, want, err, said)

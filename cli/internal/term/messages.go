@@ -33,7 +33,7 @@ func WantsJSONLogs(args []string) bool {
 }
 
 // Notify prints a message at any verbosity. The event and attrs, which are slog's key-value pairs,
-// appear only in JSON. Scripts rely on them; docs/reference/log-messages.md lists them.
+// appear only in JSON. Scripts rely on them; docs/reference/metrics.md lists them.
 func (t *Terminal) Notify(event, text string, attrs ...any) {
 	t.writeErr(t.message(slog.LevelInfo, event, text, attrs...))
 }

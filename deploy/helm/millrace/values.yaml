@@ -64,7 +64,7 @@ nodes:
 
 # Workers exist once there are pipelines. Each worker runs all of them.
 workers:
-  # Your own program, if pipelines use Go; see docs/guide/shipping.md. A change restarts no node.
+  # Your own program, if pipelines use Go; see docs/guide/go.md. A change restarts no node.
   image: {repository: "", tag: ""} # default: those of image
   # File names and their text: --set-file 'workers.pipelines.clicks\.yaml=clicks.yaml'
   # A name can have folders, as that of a file for $use often does: lib/usage.yaml

@@ -6,7 +6,7 @@
 //
 // A guesser with its own parsers would disagree with the pipeline on the first odd row. So this package only proposes,
 // and the real connector and decoders decide. It takes a sample, finds the format, types the columns, chooses an event
-// time, and checks the guess by decoding the sample. [Source] has the rules. docs/reference/guessing.md describes what
+// time, and checks the guess by decoding the sample. [Source] has the rules. docs/reference/queries.md describes what
 // users see.
 //
 // # Goroutines

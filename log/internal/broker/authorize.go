@@ -14,7 +14,7 @@ import (
 )
 
 // Every handler authorizes a request before it acts or reveals whether a resource exists.
-// docs/reference/permissions.md lists the ACLs that each key needs, and a test checks it.
+// docs/reference/security.md lists the ACLs that each key needs, and a test checks it.
 //
 // Without an Authorizer everything is allowed.
 

@@ -32,7 +32,7 @@
 //	error codes and counters     errors.go, stats.go
 //
 // The file of an API key begins with the key's number, as in 00_produce.go. docs/internals/share-groups.md follows a
-// ShareFetch, and docs/reference/permissions.md lists the ACLs that each key needs.
+// ShareFetch, and docs/reference/security.md lists the ACLs that each key needs.
 //
 // # Terms
 //

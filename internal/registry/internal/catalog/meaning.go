@@ -30,7 +30,7 @@ func (c *Catalog) CheckID(id int32) error {
 		return nil
 	}
 	return Errorf(AmbiguousID, "The ID %d stands for two different schemas, as after another registry's topic _schemas was copied into this one. "+
-		"Keep one: see docs/guide/registry.md#an-id-with-two-schemas", id)
+		"Keep one: see docs/guide/schemas.md#an-id-with-two-schemas", id)
 }
 
 // AmbiguousIDs returns the IDs that CheckID refuses, sorted.
