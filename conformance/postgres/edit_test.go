@@ -235,14 +235,10 @@ func doubtsAReplacedKey(t *testing.T, db *database) {
 // namesLeftovers: the slot of a renamed source kept the server's log after a cleanup that reported no problem.
 func namesLeftovers(t *testing.T, db *database) {
 	db.must(createPlain)
-	for _, env := range [][2]string{{"shop", "old"}, {"shop", "new"}, {"shop_eu", "old"}, {"shops", "old"}} {
-		p := db.tap("", plainTable)
-		p.Env.Pipeline, p.Env.Node = env[0], env[1]
-		p.edit("", plainTable)
-		p.expect()
-		p.stop()
+	// Release a2684968 has named them so, after the pipeline and the source. The checksum is that of "shop_eu/old".
+	for _, name := range []string{"millrace_shop_old", "millrace_shop_new", "millrace_shop_eu_old_6526c4e8", "millrace_shops_old"} {
+		db.must("create publication "+name+" for table t", "select pg_create_logical_replication_slot('"+name+"', 'pgoutput')")
 	}
-	db.await("select not bool_or(active) from pg_replication_slots where database = current_database()")
 	out := rig.Must(t, "cleanup", "--yes", rig.WriteFile(t, "pipeline.yaml", fmt.Sprintf(
 		"pipeline: shop\nsources:\n  new: {postgres: {url: %q, table: t}, %s}\nsinks:\n  out: {from: new, stdout: {}}\n", db.urlOf("postgres"), plainTable)))
 	for line := range strings.Lines(out) {
