@@ -196,7 +196,7 @@ func readsPartitions(t *testing.T, db *database) {
 	p.until(func() bool { return p.Events != nil })
 	p.expect("truncate") // of that partition's rows, which it reads again
 	db.must("truncate t")
-	p.expect("truncate")
+	unreplayable.expect("truncate")
 }
 
 // followsANewPartition: a partition without REPLICA IDENTITY FULL stopped the run, and after the remedy its deletes had null for their values.
