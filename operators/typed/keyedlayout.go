@@ -19,7 +19,8 @@ type keyedLayout struct {
 // newKeyedLayout completes keys, which is the layout of c's plan.
 func newKeyedLayout(keys statelayout.Layout, c keyed.Config, state keyed.Migrator) keyedLayout {
 	l := keyedLayout{Layout: keys, state: state}
-	l.Kind, l.Verb, l.Format, l.ByClock = statelayout.Keyed, c.Verb, state.Format(), c.ByClock
+	l.Kind, l.Verb = statelayout.Keyed, c.Verb
+	l.Format, l.ByClock = state.Format(), c.ByClock
 	if c.ByClock {
 		return l
 	}

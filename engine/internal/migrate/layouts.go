@@ -66,7 +66,8 @@ func (p *Pipeline) readLayouts(ctx context.Context) error {
 			if err != nil || own {
 				return err
 			}
-			if delete(p.layouts[as], partition); value == nil {
+			if value == nil {
+				delete(p.layouts[as], partition)
 				return nil
 			}
 			stored, err := statestore.ReadLayout(value)

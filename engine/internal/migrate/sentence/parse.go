@@ -97,7 +97,8 @@ func (p *parser) layout() (l statelayout.Layout) {
 		l.Kind, in.Key = statelayout.Dedup, p.columns("")
 		l.Window = statelayout.Window{Kind: statelayout.Within, Size: period(strings.TrimPrefix(p.rest, " within "))}
 	case p.take("match by "):
-		l.Kind, in.Key, in.Rows = statelayout.Match, p.columns(""), p.columns(" of ")
+		l.Kind = statelayout.Match
+		in.Key, in.Rows = p.columns(""), p.columns(" of ")
 		l.Window = statelayout.Window{Kind: statelayout.Within, Size: period(p.between(" within ", ": "))}
 		l.Steps = p.steps()
 	case p.take("top "):
@@ -139,10 +140,12 @@ func (p *parser) program(verb string) statelayout.Layout {
 		l.Inputs = append(l.Inputs, statelayout.Input{Key: p.columns(" by ")})
 	}
 	rows := p.between(" rows {", "}")
-	l.Kind, l.ByClock, l.Format = statelayout.Keyed, rows == noRows, strings.TrimSuffix(strings.TrimPrefix(p.rest, " state {"), "}")
+	l.Kind, l.ByClock = statelayout.Keyed, rows == noRows
+	l.Format = strings.TrimSuffix(strings.TrimPrefix(p.rest, " state {"), "}")
 	for _, c := range p.columnList(rows, "; ") {
 		input := 0
-		if side, name, _ := strings.Cut(c.Name, " "); len(l.Inputs) > 1 {
+		if len(l.Inputs) > 1 {
+			side, name, _ := strings.Cut(c.Name, " ")
 			input, c.Name = max(slices.Index(sides[:], side), 0), name
 		}
 		l.Inputs[input].Rows = append(l.Inputs[input].Rows, c)
@@ -157,10 +160,12 @@ func (p *parser) join() (l statelayout.Layout) {
 	var left, right statelayout.Input
 	switch {
 	case p.take("all rows of streams on "):
-		l.Kind, left.Key, right.Key = statelayout.StreamsJoin, p.columns(""), p.columns(" ")
+		l.Kind = statelayout.StreamsJoin
+		left.Key, right.Key = p.columns(""), p.columns(" ")
 		left.Rows, right.Rows = p.columns(", of "), p.columns(" and ")
 	case p.take("tables on "):
-		l.Kind, left.Key, right.Key = statelayout.TablesJoin, p.columns(""), p.columns(" ")
+		l.Kind = statelayout.TablesJoin
+		left.Key, right.Key = p.columns(""), p.columns(" ")
 		if left.Many = p.take(", left by "); left.Many {
 			left.TableKey = p.names("")
 		}
@@ -193,7 +198,8 @@ func (p *parser) joinedWith(l *statelayout.Layout) (in statelayout.Input) {
 	case p.take(" as of the event time with a table of "):
 		l.Kind, in.Rows = statelayout.AsOfJoin, p.columns("")
 	case p.take(" with the rows by "):
-		l.Kind, in.Key, in.TableKey = statelayout.IndexedJoin, p.columns(""), p.names(" of a table by ")
+		l.Kind = statelayout.IndexedJoin
+		in.Key, in.TableKey = p.columns(""), p.names(" of a table by ")
 		in.Rows, in.Partition = p.columns(" of "), p.columns(", partitioned by ")
 		in.Changes, l.Lookup = p.take(", reads changes: true"), p.takeEnd(", lookup: true")
 	default:
@@ -269,7 +275,8 @@ func (p *parser) calls(l *statelayout.Layout) {
 			c.Args = append(c.Args, p.argument(arg))
 		}
 		c.Where = strings.TrimPrefix(q.until(" keeping {"), " where ")
-		if keeping, has := strings.CutSuffix(q.rest, "}"); c.Function == "collect" || c.Function == "collect_distinct" {
+		keeping, has := strings.CutSuffix(q.rest, "}")
+		if c.Function == "collect" || c.Function == "collect_distinct" {
 			c.Excerpt = strings.Fields(keeping)
 		} else if has {
 			c.Accumulator.Custom = true
@@ -305,7 +312,8 @@ func (p *parser) columnList(list, separator string) (columns []statelayout.Colum
 	pending := "" // the first part of a name that has the separator
 	for _, text := range p.split(list, separator) {
 		c, ok := p.column(pending + text)
-		if pending += text + separator; ok {
+		pending += text + separator
+		if ok {
 			columns, pending = append(columns, c), ""
 		}
 	}
@@ -358,9 +366,11 @@ func window(text string) (w statelayout.Window) {
 	case kind == "tumbling":
 		w.Kind, w.Grid = statelayout.Tumbling, grid(rest)
 	case kind == "hopping":
-		w.Kind, w.Size, w.Grid = statelayout.Hopping, period(first), grid(second)
+		w.Kind = statelayout.Hopping
+		w.Size, w.Grid = period(first), grid(second)
 	case kind == "cumulative":
-		w.Kind, w.Grid, w.Step = statelayout.Cumulative, grid(first), grid(second)
+		w.Kind = statelayout.Cumulative
+		w.Grid, w.Step = grid(first), grid(second)
 	case kind == "session":
 		w.Kind, w.Size = statelayout.Session, period(rest)
 	case text == "windows of the input":

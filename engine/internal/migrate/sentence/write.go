@@ -40,7 +40,8 @@ func Of(l statelayout.Layout) string {
 
 func ofKind(l statelayout.Layout) string {
 	in := l.Input(0)
-	key, rows, tableKey := ofColumns(in.Key), ofColumns(in.Rows), ofNames(in.TableKey)
+	key, rows := ofColumns(in.Key), ofColumns(in.Rows)
+	tableKey := ofNames(in.TableKey)
 	input := "a stream " + rows
 	if in.Table {
 		input = "a table " + rows

@@ -40,7 +40,8 @@ func planExistence(in operators.PlanInput, on [2]verb.Key, streams [2]bool) (*op
 		read.Columns = append(read.Columns, in.Inputs[1].Columns[c])
 	}
 	sides := wholeRows(in, on)
-	sides[0].Many, sides[0].TableKey, sides[1].Rows = true, left.Key, read.Layout()
+	sides[0].Many, sides[0].TableKey = true, left.Key
+	sides[1].Rows = read.Layout()
 	return where.describe(&operators.Plan{
 		Output: shape.schema, Through: shape.through(in.Inputs),
 		Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
