@@ -41,7 +41,7 @@ func Func(name string, fn any, opts ...Option) {
 	if err := expr.Register(name, apply(opts).summary, fn); err != nil {
 		panic(fmt.Sprintf("millrace.Func(%q): %v", name, err))
 	}
-	onstart.Register(addition.Function, name, apply(opts).hooks)
+	onstart.Register(addition.Function, name, *apply(opts).hooks)
 	addition.NoteFunc(name, reflect.TypeOf(fn))
 }
 
@@ -56,7 +56,7 @@ func Aggregate[In, Acc, Out any](name string, agg Agg[In, Acc, Out], opts ...Opt
 	if err := agg.Register(name, apply(opts).summary); err != nil {
 		panic(fmt.Sprintf("millrace.Aggregate(%q): %v", name, err))
 	}
-	onstart.Register(addition.Function, name, apply(opts).hooks)
+	onstart.Register(addition.Function, name, *apply(opts).hooks)
 }
 
 // Keyed registers a verb that keeps a State and a timer for each key. A node's keys are the fields of Config, and:
@@ -199,6 +199,6 @@ func addVerb[Spec any](kind dsl.Kind, name string, s *Spec, add func(*Spec) erro
 	if err := add(s); err != nil {
 		return err
 	}
-	onstart.Register(kind.String(), name, apply(opts).hooks)
+	onstart.Register(kind.String(), name, *apply(opts).hooks)
 	return nil
 }

@@ -40,7 +40,7 @@ type Option func(*options)
 
 type options struct {
 	summary string
-	hooks   []*onstart.Hook
+	hooks   *[]*onstart.Hook // a pointer keeps options comparable, as it is in the released API
 }
 
 // Doc sets the sentence that `millrace list` and the JSON Schema show.
@@ -56,11 +56,11 @@ func OnStart(start func(ctx context.Context) error) Option {
 		panic("millrace.OnStart: the function is nil")
 	}
 	hook := onstart.New(start)
-	return func(o *options) { o.hooks = append(o.hooks, hook) }
+	return func(o *options) { *o.hooks = append(*o.hooks, hook) }
 }
 
 func apply(opts []Option) options {
-	o := options{summary: "Defined by this program."}
+	o := options{summary: "Defined by this program.", hooks: new([]*onstart.Hook)}
 	for _, set := range opts {
 		set(&o)
 	}
