@@ -223,6 +223,7 @@ func (s *testShard) abort() {
 
 func (s *testShard) commit() {
 	r := s.r
+	r.record.Format = committed.Format
 	r.record.Epoch++
 	record, err := json.Marshal(&r.record)
 	r.must(err)
