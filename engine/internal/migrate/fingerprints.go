@@ -69,7 +69,8 @@ func assumeFingerprints(ctx context.Context, p *Pipeline, last *committed.Epoch)
 		return err
 	}
 	f := last.Fingerprints.Next
-	f.Held, f.Columns, f.Selected = nil, nil, nil
+	f.Held = nil
+	f.Columns, f.Selected = nil, nil
 	for _, stage := range p.Plan.Stages {
 		n, as := stage.Head, p.StableName(stage.Head)
 		if !p.Had(n) {

@@ -87,6 +87,18 @@ func (p *Pipeline) Refuse(operator, text string) {
 	p.refusals = append(p.refusals, committed.Refusal{Operator: operator, Text: text})
 }
 
+// setField replaces one field in the JSON of a record.
+func (p *Pipeline) setField(key, name string, value any) (err error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(p.Records[key], &fields); err != nil {
+		return fmt.Errorf("record %q of the splits topic: %w", key, err)
+	}
+	if fields[name], err = json.Marshal(value); err == nil {
+		p.Records[key], err = json.Marshal(fields)
+	}
+	return err
+}
+
 // encode returns all records, marked with the present format.
 func (p *Pipeline) encode() (all committed.Records, err error) {
 	all, record := maps.Clone(p.Records), *p.Record
