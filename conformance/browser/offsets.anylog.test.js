@@ -73,7 +73,10 @@ async function deleted(page) {
   run("produce trimmed", "x\n".repeat(10));
   run("group seek slow --to 1 --topic trimmed");
   run("topic trim trimmed --before 8");
-  assert.match(run("group describe slow"), /lag +2\n.*trimmed\/0: offsets 1 to 7 were deleted before the group commit/s);
+  assert.match(
+    run("group describe slow"),
+    /lag +2\n.*trimmed\/0: offsets 1 to 7 were deleted before the group commit/s,
+  );
   await visit(page, "groups/slow");
   await sees(page, "deleted 7 offsets of trimmed/0 that the group had not committed");
   await sees(page, "unless a member has fetched them");
