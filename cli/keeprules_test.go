@@ -28,7 +28,11 @@ var (
 `,
 		`{"op": "c", "after": {"day": 20456, "n": 4}}
 `,
-		`{"op": "u", "after": {"day": 20454, "n": 10}}
+		// A file can take the place of a deleted one, and the table then orders their changes by line. So the changes of
+		// stored days come on later lines than those days did.
+		`{"op": "c", "after": {"day": 20457, "n": 8}}
+{"op": "d", "before": {"day": 20457, "n": 8}}
+{"op": "u", "after": {"day": 20454, "n": 10}}
 {"op": "d", "before": {"day": 20455, "n": 2}}
 `,
 	}

@@ -97,8 +97,9 @@ func checkLocalBound(t *testing.T, sql string, change time.Time) {
 		must(t, err)
 		return bounds
 	}
-	steady := env // its zone never changes its offset, so its code is the simplest
-	steady.Zone = time.UTC
+	steady := env // its zone is not UTC, but never changes its offset, so its code treats local times as instants
+	steady.Zone, err = calendar.Zone("Asia/Tokyo")
+	must(t, err)
 	bounds := compileBounds(env)
 	for i, b := range compileBounds(steady) {
 		was, _ := b.FirstKept(change.UnixMicro())
