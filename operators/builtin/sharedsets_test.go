@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
+	"github.com/millrace/millrace/statestore"
 )
 
 // distinctCounts returns an aggregate by k with a count_distinct for each argument and condition. Unless
@@ -138,6 +139,11 @@ func TestSharedSetsContinueARelease(t *testing.T) {
 			var key, value []byte
 			_, err := fmt.Sscanf(line, "%d %x %x", &partition, &key, &value)
 			old.must(err)
+			if _, own, _ := statestore.Owner(key); !own { // the engine's migration replaces the layout, and keeps its version
+				stored, err := statestore.ReadLayout(value)
+				old.must(err)
+				value = statestore.StateLayout{Version: stored.Version, Text: old.plan.StateLayout.Encode()}.Value()
+			}
 			old.must(old.task.Restore(partition, key, value))
 		}
 		old.open()

@@ -67,7 +67,7 @@ func TestRewordingChangesNoPlan(t *testing.T) {
 				if outcomes[0] != outcomes[1] {
 					t.Errorf("with the flags %q,\n%s\ngives\n%s\nand reworded\n%s", flags, edit(file), outcomes[0], outcomes[1])
 				}
-				if !strings.Contains(texts[0], " by {") || strings.ContainsAny(texts[1], "{:") {
+				if !strings.Contains(texts[0], "by {") || strings.ContainsAny(texts[1], "{:") {
 					t.Fatalf("the texts\n%s\nwere reworded to\n%s", texts[0], texts[1])
 				}
 			}
