@@ -11,8 +11,9 @@ func init() {
 		Name:    "bytes",
 		Kinds:   Messages,
 		Summary: "The value of a record or message as it is.",
-		Doc: "The one column is `value: bytes`, unless `schema` gives it another name. If that declares it as `bytes|null`, a topic's tombstone is a row with a null. " +
-			"A sink writes one column of type bytes or string; a topic also takes those that `key` and `headers` read. A null is a tombstone in a topic, and elsewhere an empty message.",
+		Doc: "A source has one column, `value: bytes`, unless `schema` renames it. If you declare it as `bytes|null`, a topic's tombstone is a row with a null.\n\n" +
+			"A sink writes one column of type bytes or string. For a topic, the row can also have the columns that `key` and `headers` read. " +
+			"A null is a tombstone in a topic, and an empty message elsewhere.",
 		Schema: bytesSchema,
 		NewDecoder: func(schema *columnar.Schema, want []string, cfg spec.Config) (Decoder, error) {
 			if len(schema.Columns) != 1 || schema.Columns[0].Type.Kind != columnar.Bytes {

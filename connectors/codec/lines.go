@@ -19,9 +19,10 @@ func init() {
 		Name:    "lines",
 		Kinds:   Text | Messages,
 		Summary: "Text as it is, one row per record or line.",
-		Doc: "The one column, `line: string` unless `schema` gives it another name, is the text without its line end (LF or CR LF). " +
-			"Text that is not UTF-8 is an error row. Only rows of one string column can be written: null is an empty line, and text with a line break an error row. A topic also takes one `bytes` column, which " +
-			"becomes the value unchanged, and beside that column those that `key` and `headers` read.",
+		Doc: "A source has one column, `line: string`, unless `schema` renames it. It holds the text without its line end (LF or CR LF). " +
+			"Text that is not UTF-8 is an error row.\n\n" +
+			"A sink writes one string column. Null becomes an empty line, and text with a line break is an error row. " +
+			"For a topic, the column can also be `bytes`, which is written unchanged, and the row can have the columns that `key` and `headers` read.",
 		Schema: lineSchema,
 		NewDecoder: func(schema *columnar.Schema, want []string, _ spec.Config) (Decoder, error) {
 			return &lineDecoder{columns: *newColumns(schema, want)}, nil

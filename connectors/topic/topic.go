@@ -53,7 +53,7 @@ var SourceSpec = &connectors.SourceSpec{
 	Doc:     sourceDoc,
 	Fields: []spec.Field{
 		{Name: "name", Type: spec.String, Several: true, Primary: true, Required: true,
-			Doc: "the topic, a pattern such as `usage-*`, or a [list of those](../guide/routing.md#reading-many-topics)"},
+			Doc: "the topic, a pattern such as `usage-*`, or a [list of topics and patterns](../guide/routing.md#reading-many-topics)"},
 		{Name: "start", Type: spec.String, Default: "earliest", Example: "2026-01-01T00:00:00Z",
 			Doc: "where a new pipeline begins: `earliest`, `latest`, or a time (RFC 3339): the first record at or after it"},
 		{Name: "end", Type: spec.Enum, Values: []string{"never", "latest"}, Default: "never", Example: "latest",
