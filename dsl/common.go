@@ -13,7 +13,7 @@ import (
 // topFields are the top-level keys.
 var topFields = []spec.Field{
 	{Name: "pipeline", Type: spec.String, Required: true, Example: "ad_metrics",
-		Doc: "The pipeline's name: lower-case letters, digits, `-` and `_`. State, positions and internal topics are kept under it, so a renamed pipeline starts from scratch."},
+		Doc: "The pipeline's name: lower-case letters, digits, `-` and `_`. A renamed pipeline starts from scratch, because its state is kept under the name."},
 	{Name: "description", Type: spec.String, Doc: "What the pipeline is for."},
 	{Name: "sources", Type: spec.Any, Required: true, Doc: "The sources, by name."},
 	{Name: "operators", Type: spec.Any, Doc: "The operators, by name. Sources and operators share one namespace."},
@@ -21,7 +21,7 @@ var topFields = []spec.Field{
 	{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
 		Doc: "The default time zone for calendar windows (days, weeks, months, years), time functions and times in text. UTC if omitted."},
 	{Name: "on_error", Type: spec.Mapping, Scalar: "action", Fields: policyFields,
-		Doc: "The default error policy for all components (sources, operators and sinks). If omitted, a failed row goes to the error output if a sink reads that output; otherwise the pipeline stops."},
+		Doc: "The error policy of all components. By default, a failed row stops the pipeline unless a sink reads its error output."},
 	{Name: "options", Type: spec.Mapping, Fields: optionFields, Doc: "Runtime settings."},
 	{Name: "charts", Type: spec.Mappings, Fields: chartFields,
 		Doc: "Up to twelve charts by name, for the pipeline's dashboard in the console. Each is a saved query of a topic sink, and cannot use environment variables. An edit touches no state, and shows once the pipeline restarts."},
@@ -44,9 +44,9 @@ var (
 
 var commonFields = []commonField{
 	{spec.Field{Name: "from", Type: spec.Any, Required: true, Example: "clicks",
-		Doc: "The component's input: a name, a list of names to merge, or a mapping from input to name for operators with several inputs; `sql` has none. Merged inputs need the same columns, in any order; a column is nullable if it is in one of them. Only the objects in a list need their members in the same order. Merged tables are [a table without a key](../guide/sql.md#unions-and-distinct-rows). `<name>.late` and `<name>.errors` are a component's side outputs; a sink can also read `errors`, the error rows of the whole pipeline."}, downstream},
+		Doc: "The input: a name, a side output such as `<name>.late`, a list to [merge](#merging-inputs), or `{left: a, right: b}` for a join. `sql` has none."}, downstream},
 	{spec.Field{Name: "from", Type: spec.String, Example: "shop.orders",
-		Doc: "One table of a source that has `tables`, as `<source>.<table>` or `<source>.<schema>.<table>`. This source then has that one's type and connection, and declares its own `schema`. Further options go under the type, as in `postgres: {toast: error}`."}, onSources},
+		Doc: "Reads one table of a source with `tables`, through its connection: `<source>.<table>` or `<source>.<schema>.<table>`. Declare a `schema`, and any options as in `postgres: {toast: error}`."}, onSources},
 	{spec.Field{Name: "format", Type: spec.Any, Example: "json",
 		Doc: "The serialization format: a name, or a mapping from the name to its options."}, endsOfGraph},
 	{spec.Field{Name: "schema", Type: spec.Schema, Example: "{ad: string, price: int64|null, at: timestamp(ms)}",
@@ -54,7 +54,7 @@ var commonFields = []commonField{
 	{spec.Field{Name: "record", Type: spec.ExprMap, Example: `{shop: key, id: int(key), trace: headers.trace}`,
 		Doc: "Extra columns computed from record metadata, as column name and expression. Each source lists the metadata it offers."}, onSources},
 	{spec.Field{Name: "table", Type: spec.Mapping, Scalar: "key", Fields: tableFields, Example: "{key: id}",
-		Doc: "Reads the source as a table: each row replaces the previous row with its key, as with the operator `table`. A tombstone deletes the row of its [key](sources.md#topic). A [file](#file) holds the whole table or, with `history`, its changes."}, onSources},
+		Doc: "Reads the source as a table: a row replaces its key's previous row, and a [tombstone](sources.md#topic) deletes it. A [file](#file) holds the whole table or, with `history`, its changes."}, onSources},
 	{spec.Field{Name: "event_time", Type: spec.Mapping, Scalar: "field", Fields: eventTimeFields,
 		Doc: "How rows get their event time and how the watermark advances."}, onSources},
 	{spec.Field{Name: "key", Type: spec.Names, Example: "ad",
@@ -110,20 +110,16 @@ var eventTimeFields = []spec.Field{
 		Doc: "How far a row can lag behind the newest row of the source. It makes results [final](../guide/pipelines.md#final-results), and a row that lags further may be late. " +
 			"Without it, windows [correct themselves](../guide/pipelines.md#corrected-results)."},
 	{Name: "idle", Type: spec.Duration, Default: "30s", Min: "1s", Values: []string{never},
-		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the other partitions. `never` disables this. " +
-			"For a [joined table](event-time.md#joined-tables) it has no default, and needs no `field`."},
+		Doc: "How long a fully read partition must be silent before it stops holding windows open. For a [joined table](event-time.md#joined-tables) it has no default."},
 	{Name: "on_silence", Type: spec.Enum, Values: []string{"advance", "wait"}, Default: "wait",
-		Doc: "What happens while all partitions are idle. With `wait`, only the source's own rows close results, so a pause loses nothing. " +
-			"With `advance`, other sources or the clock close the results that wait, and rows that come for those later are late. " +
-			"An operator that [reports silence](event-time.md#idle-partitions) needs it stated."},
+		Doc: "What happens while all partitions are [idle](event-time.md#idle-partitions). `wait` keeps results open. `advance` lets other sources or the clock close them, so delayed rows can be late."},
 	{Name: "max_ahead", Type: spec.Duration, Example: "1h", Values: []string{unlimited},
-		Doc: "How far a row's event time may be ahead of its record's timestamp, or jump ahead of the rows around it, before the row fails. Without it, such a row counts, but closes no result. " +
-			"With `unlimited` it closes results like any other row, as a simulation needs. See [rows from the future](event-time.md#rows-from-the-future)."},
+		Doc: "Fails a row that is further [in the future](event-time.md#rows-from-the-future) than this. By default such a row counts, but closes no result. With `unlimited` it closes results too."},
 }
 
 var policyFields = []spec.Field{
 	{Name: "action", Type: spec.Enum, Values: []string{"route", "drop", "fail"}, Required: true,
-		Doc: "`route` sends the row to the component's error output, `drop` counts it and continues, and also discards [late rows](event-time.md#late-rows), `fail` stops the pipeline."},
+		Doc: "`route` sends the row to the component's error output, `drop` counts and discards it, as well as [late rows](event-time.md#late-rows), and `fail` stops the pipeline."},
 	{Name: "max_rate", Type: spec.Float, Min: "0", Max: "1", Example: "0.01",
 		Doc: "The fraction of a component's rows that may fail before the pipeline stops anyway. Applies once the component has seen 1000 rows. 0 means no limit."},
 }
@@ -139,19 +135,19 @@ const defaultCheckpointStateBytes = 4 << 20
 
 var optionFields = []spec.Field{
 	{Name: "workers", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Values: []string{everyone},
-		Doc: "How many of the processes that run this file share its work, at most one for each state partition. Further processes stand by. `all` uses every process. It can change at any time."},
+		Doc: "How many processes share the work, at most one per state partition. Further processes stand by. You can change it at any time."},
 	{Name: "state_partitions", Type: spec.Int, Default: "16", Min: "1", Max: "1024",
 		Doc: "The number of partitions that keyed state is hashed into. It limits `workers`, and cannot change while the pipeline has state."},
 	{Name: "epoch_min", Type: spec.Duration, Default: "1ms", Min: "1ms", Max: "1m",
-		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as a commit takes, but never beyond `epoch_max`. Unless you set it, sustained commits are also limited to ten a second; set `1ms` for the lowest latency."},
+		Doc: "The shortest time between [commits](commits.md). Unless you set it, steady commits are limited to ten a second, so state `1ms` for the lowest latency."},
 	{Name: "epoch_max", Type: spec.Duration, Default: "200ms", Min: "5ms", Max: "1m",
-		Doc: "The longest time between commits. A pipeline that has caught up with its input commits results sooner, and an idle one nothing. Unless you set it, one that has caught up and has no results commits once a second, and one with a backlog first finishes the rows that it has queued."},
+		Doc: "The longest time between [commits](commits.md). Unless you set it, a pipeline without results or with a backlog can take longer."},
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",
-		Doc: "How often changed state is written to disk. After a crash, state is restored from the last checkpoint and the changelog. Unless this is set, state of more than 4 MiB waits longer, up to 10m."},
+		Doc: "How often changed state is written to disk. Unless you set it, state of more than 4 MiB waits up to 10m."},
 	{Name: "state_memory", Type: spec.Size, Min: "1MiB",
-		Doc: "The size of the cache of state in memory. State beyond it spills to disk. Unless you set it, `millrace run` takes a third of the machine's or container's memory, and an embedded pipeline 256MiB."},
+		Doc: "State beyond this size spills to disk. The default is a third of the machine's or container's memory, or 256MiB in an embedded pipeline."},
 	{Name: "max_skew", Type: spec.Duration, Default: unlimited, Min: "1s", Values: []string{unlimited},
 		Doc: "How far a source partition may run ahead of the slowest one in event time before it is paused. Without a limit, it is paused only when state grows."},
 }

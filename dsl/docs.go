@@ -29,7 +29,7 @@ func Docs(catalog Catalog) []byte {
 	w.section("Operators", Operator)
 	w.section("Sinks", Sink)
 	w.formats()
-	w.rules("Messages", "Every validation error ends with its rule in brackets. Operators and connectors add their own rules.", rules)
+	w.rules("Messages", "An error keeps the pipeline from running. Operators and connectors add their own rules to this list.", rules)
 	w.rules("Warnings", "`millrace lint` also warns about pipelines that are valid but risky.", warnings)
 	return []byte(w.b.String())
 }
@@ -82,7 +82,7 @@ func (w *docWriter) common() {
 }
 
 func (w *docWriter) errorPort() {
-	w.add("\n## Error rows\n\nEvery error output has these columns.\n\n| column | type | |\n|---|---|---|\n")
+	w.add("\n## Error rows\n\nA sink reads one component's failed rows from `<name>.errors`, or all of the pipeline's from `errors`. They have these columns.\n\n| column | type | |\n|---|---|---|\n")
 	for _, c := range errorColumns {
 		w.add("| `%s` | %s | %s |\n", c.name, cell(c.typ.String()), c.doc)
 	}

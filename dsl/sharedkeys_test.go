@@ -39,7 +39,7 @@ type documentedKey struct{ name, rows string }
 // only for a key whose rows are equal there, so a different default or limit stays visible.
 func shareKeys(t *testing.T, pages []page) []page {
 	var text strings.Builder
-	text.WriteString("# Shared keys\n\nSeveral [sources](#sources), [operators](#operators), [sinks](#sinks) and [formats](#formats) take these keys. Each names the keys that it takes.\n")
+	text.WriteString("# Shared keys\n\nSeveral [sources](#sources), [operators](#operators), [sinks](#sinks) and [formats](#formats) take these keys. Each of them lists its shared keys below its own.\nWrite a shared key beside the others. A name with a dot, such as `roll.every`, is a nested key:\n\n```yaml\narchive:\n  from: sales\n  s3: {url: \"s3://lake/sales/\", region: eu-central-1, roll: {every: 1m}}\n  format: jsonl\n```\n")
 	links := map[documentedKey]string{}
 	for _, s := range sharedKeys {
 		from := pages[slices.IndexFunc(pages, func(p page) bool { return p.name == s.page })]
@@ -58,7 +58,7 @@ func shareKeys(t *testing.T, pages []page) []page {
 	for i, p := range pages {
 		pages[i].text = keysTable.ReplaceAllStringFunc(p.text, func(table string) string { return linkKeys(table, links) })
 	}
-	return append(pages, page{sharedPage, text.String()})
+	return append(pages, page{sharedPage, strings.ReplaceAll(text.String(), "](#json)", "](formats.md#json)")}) // not this page's JSON
 }
 
 // linkKeys replaces the shared keys of a table with a line of links below it.

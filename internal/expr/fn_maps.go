@@ -30,7 +30,7 @@ var mapFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "merge", Category: "maps", Signatures: []string{"merge(a {T}, b {T}, ...) {T}"},
-			Doc:      "The members of all arguments; a later one replaces an earlier one of its name. The result is an object if all arguments are, and otherwise a map.",
+			Doc:      "The members of all arguments; if a name repeats, the last wins. The result is an object if all arguments are, and otherwise a map.",
 			Nulls:    "a null argument counts as empty",
 			Errors:   notAnObject,
 			Examples: []Example{{`values(merge({a: 1, b: 2}, {b: 3}))`, "[1, 3]"}}},

@@ -17,7 +17,7 @@ func Operators() []Function {
 		op("== !=", "x == y", "Equality. Integers, floats and decimals compare by value; NaN equals nothing. `== nil` means IS NULL and `!= nil` IS NOT NULL.", "null, except when comparing with `nil`", "", Example{"9007199254740993 == 9007199254740992.0", "false"}, Example{"int(nil) == nil", "true"}, Example{"int(nil) == 1", "nil"}),
 		op("< <= > >=", "x < y", "Order of numbers, strings (by their bytes), timestamps, [dates](#dates) and durations. `a < b < c` means `a < b and b < c`.", "", "", Example{"1 < 1.5", "true"}),
 		op("in", "x in [a, b]", "Whether x equals an element of the list, is a key of the map, or is in the inclusive range `lo..hi`. `not in` is the negation.", "", "", Example{"2 in [1, 2]", "true"}, Example{"5 in 1..3", "false"}, Example{`"b" not in ["a"]`, "true"}),
-		op("contains", "s contains sub", "Whether the text occurs in the string; `startsWith` and `endsWith` likewise for its ends. Each has a `not` form.", "", "", Example{`"millrace" contains "race"`, "true"}),
+		op("contains", "s contains sub", "Whether the text occurs in the string; `startsWith` and `endsWith` test its ends. Each has a `not` form.", "", "", Example{`"millrace" contains "race"`, "true"}),
 		op("matches", "s matches pattern", "Whether a regular expression matches anywhere in the string; see `regex_match`.", "", "", Example{`"a1" matches "^[a-z][0-9]$"`, "true"}),
 		op("and &&", "a and b", "Three-valued; the right side is evaluated only where the left is not false.", "`false and null` is false, otherwise null", "", Example{"true and false", "false"}),
 		op("or ||", "a or b", "Three-valued; the right side is evaluated only where the left is not true.", "`true or null` is true, otherwise null", "", Example{"true or false", "true"}),

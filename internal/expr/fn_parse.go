@@ -12,7 +12,7 @@ import (
 var parseFunctions = []builtin{
 	{
 		Function: Function{Name: "parse_time", Category: "time",
-			Doc:    "Parses a time with a constant [layout](#time-layouts), such as `%Y-%m-%d %H:%M:%S` or `Jan _2 15:04:05`. A time without an offset is local time in the zone: an ambiguous time resolves to its first occurrence, and a skipped time moves forward by the gap. Zone abbreviations (MST) are ambiguous and rejected. A layout without a year needs `year`, or `since` for the first such time from then on. In `event_time` they date the first row of each file or partition, and [the year rolls over](pipelines.md#times-without-a-year).",
+			Doc:    "Parses a time with a constant [layout](#time-layouts), such as `%Y-%m-%d %H:%M:%S` or `Jan _2 15:04:05`. A time without an offset is local time in the zone: an ambiguous time resolves to its first occurrence, and a skipped time moves forward by the gap. Zone abbreviations (MST) are ambiguous and rejected. A layout without a year needs `year`, or `since` for the first such time from then on. In `event_time` these arguments date the first row of each file or partition, and [the year rolls over](pipelines.md#times-without-a-year).",
 			Errors: "text that does not match the layout; a day that does not exist in that year",
 			Examples: []Example{
 				{`parse_time("2026-01-02 03:04:05", "2006-01-02 15:04:05")`, `timestamp("2026-01-02T03:04:05Z")`},

@@ -20,7 +20,7 @@ var regexFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "regex_extract", Category: "strings",
-			Doc:      "What the pattern's first group matched, or the group with the given number (0 is the whole match) or name. Null if the pattern does not match, or the group took no part in the match.",
+			Doc:      "What the pattern's first group matched, or the group with the given number (0 is the whole match) or name. A group that took no part in the match gives null.",
 			Nulls:    "null in, null out; null where nothing matched",
 			Examples: []Example{{`regex_extract("from 10.0.0.1 port 22", "from (\\S+)")`, `"10.0.0.1"`}, {`regex_extract("a=1", "(?P<key>\\w+)=(?P<val>\\w+)", "val")`, `"1"`}, {`regex_extract("none", "x(.)")`, "nil"}}},
 		overloads: []overload{

@@ -77,10 +77,11 @@ func replaceSection(t *testing.T, doc, name, content string) string {
 func operatorTable() string {
 	var b strings.Builder
 	b.WriteString("| operator | meaning | example |\n|---|---|---|\n")
+	var notes strings.Builder
 	for _, op := range Operators() {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", codes(names(op.Name)...), meaning(op), example(op))
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", codes(names(op.Name)...), meaning(op, names(op.Name)[0], &notes), example(op))
 	}
-	return b.String()
+	return b.String() + notes.String()
 }
 
 // names returns the spellings of an operator: "and &&".
@@ -92,16 +93,22 @@ func names(s string) []string {
 }
 
 func functionTables() string {
-	var b strings.Builder
+	var b, notes strings.Builder
 	category := ""
 	for _, f := range Functions() {
 		if f.Category != category {
 			category = f.Category
-			fmt.Fprintf(&b, "\n### %s\n\n| function | meaning | example |\n|---|---|---|\n", strings.ToUpper(category[:1])+category[1:])
+			b.WriteString(notes.String())
+			notes.Reset()
+			title := strings.ToUpper(category[:1]) + category[1:]
+			if category == "json" {
+				title = "JSON functions" // the page has another heading JSON
+			}
+			fmt.Fprintf(&b, "\n### %s\n\n| function | meaning | example |\n|---|---|---|\n", title)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", codes(signatures(f)...), meaning(f), example(f))
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", codes(signatures(f)...), meaning(f, f.Name, &notes), example(f))
 	}
-	return strings.TrimPrefix(b.String(), "\n") + "\n"
+	return strings.TrimPrefix(b.String(), "\n") + notes.String() + "\n"
 }
 
 // signatures returns a function's signatures. One that only adds a last argument to another
@@ -121,14 +128,15 @@ func signatures(f Function) []string {
 }
 
 // meaning describes a function, without what the page says once for all of them.
-func meaning(f Function) string {
+// It returns only the first sentence of a long description, and adds the rest to the notes below the table.
+func meaning(f Function, name string, notes *strings.Builder) string {
 	text := strings.TrimSuffix(f.Doc, inClosure)
 	if nulls := strings.TrimPrefix(strings.TrimPrefix(f.Nulls, "null in, null out"), "; "); nulls != "" {
 		text += " " + fielddoc.Sentence(nulls)
 	}
-	saidOnce := []string{"", "a result longer than 1 MiB", "JSON that is not an object"}
-	if !slices.Contains(saidOnce, f.Errors) && !strings.HasPrefix(f.Errors, "JSON that is not an array") {
-		text += " Fails on " + f.Errors + "."
+	if first, rest, ok := strings.Cut(text, ". "); ok && len(strings.Fields(text)) > 30 {
+		fmt.Fprintf(notes, "\n**`%s`.** %s\n", name, rest)
+		text = first + ". See below."
 	}
 	return inCell(text)
 }

@@ -28,7 +28,7 @@ func deleteCommand(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete PIPELINE|FILE",
 		Short: "Delete a stopped pipeline's state, positions and replication slots",
-		Long: `Delete what is a pipeline's own: its internal topics, its group, its replication slots, and its
+		Long: `Delete all that a pipeline owns: its internal topics, its group, its replication slots, and its
 state in --data. The topics, tables and files of its sources and sinks stay. The command shows
 all this and asks first.
 
@@ -36,8 +36,8 @@ Stop the workers before. A later run of the file starts from scratch, and refuse
 files and topics that still have its results. After a failure or a
 crash, repeat the command.
 
-Replication slots are found through the pipeline's file. Give that if it is no longer where the
-workers read it.`,
+Replication slots are found through the pipeline's file. Pass the file instead of the name if it
+is no longer where the workers read it.`,
 		Example: `  millrace pipeline delete shop --brokers kafka-1:9092 --dry-run
   millrace pipeline delete shop.yaml --data data`,
 		Args: term.ExactArgs("a pipeline's name or file"),

@@ -31,8 +31,8 @@ func status(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status PIPELINE",
 		Short: "Show a pipeline's workers, shards, lag and state",
-		Long: `Show a pipeline's last error, its workers, each shard's share and lag, whom the others wait for,
-what holds results, backlogs, and each operator's state in memory and on disk.
+		Long: `Show a pipeline's last error, its workers, each shard's share and lag, the worker that the others
+wait for, what holds results back, backlogs, and each operator's state in memory and on disk.
 
 If --brokers, --profile, the environment or the current profile names brokers, the command reads the
 log, which needs no worker. With --data it reads the log of a run that has ended.

@@ -15,9 +15,8 @@ import (
 var errManyValues = fmt.Errorf("an exact percentile takes at most %d values of a key in a window; use percentile, or a shorter window", maxListed)
 
 var exactPercentileFunction = &Function{
-	Name: "exact_percentile",
-	Doc: "like `percentile`, but always exact, as SQL's `percentile_cont`. It keeps every value. Without a window these can exceed memory;" +
-		" in a window, or with `last: unlimited`, each epoch that adds to a key's values stores them all again, and more than 2 million send the result to the `errors` side output",
+	Name:   "exact_percentile",
+	Doc:    "like `percentile`, but always exact, as SQL's `percentile_cont`. It keeps every value. In a window, or with `last: unlimited`, the result fails beyond 2 million values",
 	planAt: planExactPercentile,
 }
 

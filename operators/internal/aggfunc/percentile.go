@@ -21,7 +21,7 @@ var medianFunction = &Function{
 var Percentile = &Function{
 	Name: "percentile",
 	Doc: "the given percentile as a float64, interpolated between values; null if there are none. Exact for up to 500 distinct values, and at 0 and 100." +
-		" Beyond that, neighbouring values count as the least of them: they differ by less than 1 %, and by far less if all values lie close together." +
+		" Beyond that it is an estimate, because neighbouring values that differ by less than 1 % count as the least of them." +
 		" `p50(x)`, `p75(x)`, `p90(x)`, `p95(x)` and `p99(x)` are shorthands",
 	planAt: func(arg columnar.Type, percent float64) (*Plan, error) {
 		if err := checkPercent(percent); err != nil {

@@ -19,7 +19,7 @@ const byField = "by"
 // By declares the field `by`, whose keys can be computed. doc says what its columns mean.
 func By(doc, example string) spec.Field {
 	return spec.Field{Name: byField, Type: spec.Names, Computed: true, Example: example,
-		Doc: doc + ". A key can be computed: `{day: 'truncate(at, \"1d\")'}`, or `[user, hour: hour(at)]`"}
+		Doc: doc + ". A key can be computed, as in `[user, day: date(at)]`"}
 }
 
 // Key is the columns by which an operator groups or matches rows.

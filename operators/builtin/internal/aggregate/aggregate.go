@@ -49,10 +49,10 @@ var aggregateSpec = &operators.Spec{
 		verb.By("the grouping columns; without them all rows form one group", "[ad]"),
 		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m}"},
 		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
-		{Name: "compute", Type: spec.ExprMap, Doc: "column name: an aggregate function, or an expression around some. Without it and without a window, the result is the distinct values of `by`", Example: "{clicks: count(), spend: sum(spend)}"},
+		{Name: "compute", Type: spec.ExprMap, Doc: "column name: an aggregate function, or an expression around some. Optional if there is no window", Example: "{clicks: count(), spend: sum(spend)}"},
 		firstOnlyField,
 		table.ExpireField,
-		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Doc: "when to emit final windows: once, when they close, which is the default; or also at the end of each epoch that changes them (tumbling and session windows only). For corrected windows, `on_change` lets a sink that only appends get every change", Example: "on_change"},
+		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Doc: "when to emit final windows: when they close (the default), or at each change (tumbling and session only). With corrected windows, `on_change` permits a sink that only appends", Example: "on_change"},
 	},
 	Example: `per_ad_minute:
   from: spend

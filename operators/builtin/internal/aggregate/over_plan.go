@@ -31,7 +31,7 @@ var overSpec = &operators.Spec{
 		verb.By("the columns that divide the rows into partitions; without them all rows form one", "[city]"),
 		{Name: "order", Type: spec.Names, Doc: "the sort expressions, each optionally followed by `desc` and by `nulls first`", Example: "[amount desc, at]"},
 		{Name: "frame", Type: spec.Mapping, Fields: frameFields, Example: "{from: -6}",
-			Doc: "the rows that a function reads for each row; without it, those from the partition's first to the last that ties with the row in `order`"},
+			Doc: "the rows that a function reads for each row; by default from the partition's first row to the row's last peer"},
 		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: a function, or an expression around some", Example: "{place: rank(), so_far: sum(amount)}"},
 	},
 	Example: `ranked:

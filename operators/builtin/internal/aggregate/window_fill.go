@@ -16,7 +16,7 @@ import (
 
 var fillFields = []spec.Field{
 	{Name: "with", Type: spec.Enum, Values: []string{"zero", "null", "previous"}, Default: "zero", Doc: "the computed values of a filled row: zero (null in non-numeric columns), null, or the key's previous non-null result. Counts are always zero, which identifies filled rows. Sums follow `sums`", Example: "previous"},
-	{Name: "sums", Type: spec.Enum, Values: []string{"zero", "previous"}, Default: "zero", Doc: "what `sum` gives in a filled row under `with: previous`. Zero suits amounts, which must not count twice; previous suits levels and ratios. It must be stated if an expression divides by a sum"},
+	{Name: "sums", Type: spec.Enum, Values: []string{"zero", "previous"}, Default: "zero", Doc: "what `sum` gives in a filled row under `with: previous`. Zero suits amounts, and previous suits levels. Required if an expression divides by a sum"},
 	{Name: "for", Type: spec.Duration, Doc: "how long to keep filling after a key's last non-empty window", Example: "1h"},
 }
 

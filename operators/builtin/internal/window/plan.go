@@ -18,7 +18,7 @@ const Endless = 100 * 365 * calendar.Day
 
 // Fields declares the `window` mapping.
 var Fields = []spec.Field{
-	{Name: "tumbling", Type: spec.Period, Doc: "consecutive windows of this length: a fixed duration such as `90s` or `1h`, or calendar days (`1d`), weeks from Monday (`1w`), months (`1mo`) or years (`1y`) in the time zone", Example: "1m"},
+	{Name: "tumbling", Type: spec.Period, Doc: "consecutive windows of this length, such as `90s`, `1h`, `1d`, `1w` (from Monday), `1mo` or `1y`", Example: "1m"},
 	{Name: "hopping", Type: spec.Mapping, Doc: "overlapping windows; a row counts in every window that contains it", Fields: []spec.Field{
 		{Name: "size", Type: spec.Period, Required: true, Doc: "length of a window, a multiple of slide", Example: "10m"},
 		{Name: "slide", Type: spec.Period, Required: true, Doc: "distance between the starts of windows; by the local clock if the size is in days or weeks", Example: "1m"},
@@ -34,7 +34,7 @@ var Fields = []spec.Field{
 	trailingFields[2],
 	trailingFields[3],
 	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "shifts the start of windows: `6h` starts days at 06:00, `6d` starts weeks on Sunday", Example: "6h"},
-	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose clock the windows follow. Without it, days, weeks, months and years follow the pipeline's zone, and fixed lengths UTC", Example: "Europe/Berlin"},
+	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose clock the windows follow. By default, calendar lengths follow the pipeline's zone, and fixed lengths UTC", Example: "Europe/Berlin"},
 	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows. Stating it makes the results final", Example: "10s"},
 }
 

@@ -21,7 +21,7 @@ const unlimited = "unlimited"
 
 // trailingFields are the `window` fields for trailing windows.
 var trailingFields = []spec.Field{
-	{Name: lastTime, Type: spec.Duration, Min: "1us", Values: []string{unlimited}, Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added. `unlimited` gives running totals", Example: "10m"},
+	{Name: lastTime, Type: spec.Duration, Min: "1us", Values: []string{unlimited}, Doc: "a trailing window of this length for each row. `unlimited` gives running totals", Example: "10m"},
 	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
 	{Name: next, Type: spec.Duration, Min: "1us", Doc: "how far `next(x)` looks ahead, in event time; every row waits this long. It stands alone, or beside `last` or `last_rows`", Example: "10m"},
 	{Name: peers, Type: spec.Boolean, Doc: "with `last`: a row's window also has the later rows of its key with the same event time, as in SQL's `RANGE`", Example: "true"},
