@@ -12,7 +12,7 @@ var markup = regexp.MustCompile(`\[([^\]]+)\]\([^)\s]+\)|\*\*(\w[^*]*)\*\*`)
 func Plain(markdown string) string { return markup.ReplaceAllString(markdown, "$1$2") }
 
 // Blocks splits Markdown into paragraphs and list items, each as one line to wrap, with "" where a
-// blank line was. The rows of a table become items. Lines of code begin with a space.
+// blank line was. The rows of a table become items, and a heading ends with a colon. Lines of code begin with a space.
 func Blocks(markdown string) (blocks []string) {
 	code, open := false, false
 	for line := range strings.SplitSeq(markdown, "\n") {
@@ -22,6 +22,8 @@ func Blocks(markdown string) (blocks []string) {
 			code = !code
 		case code:
 			blocks = append(blocks, "  "+line)
+		case strings.HasPrefix(line, "#"):
+			blocks = append(blocks, strings.TrimLeft(line, "# ")+":")
 		case strings.HasPrefix(line, "|-"):
 			blocks = blocks[:max(last, 0)] // the table's head
 		case strings.HasPrefix(line, "|"):
