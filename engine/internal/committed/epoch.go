@@ -71,7 +71,10 @@ type Epoch struct {
 // NewEpoch returns the epoch before a pipeline's first.
 func NewEpoch(p *plan.Plan) *Epoch {
 	c := &Epoch{plan: p, side: newSideStore()}
-	names, loaded, number, side := &c.Names, &c.loaded, &c.Number, &c.side
+	names := &c.Names
+	loaded := &c.loaded
+	number := &c.Number
+	side := &c.side
 	distributed := func() bool { return c.Layout.Distributed() }
 	c.Names = Names{plan: p, loaded: loaded}
 	c.Fingerprints = Fingerprinter{plan: p, names: names, loaded: loaded}
@@ -100,7 +103,9 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	}
 	c.loaded, c.switchRecord = *last, nil
 	c.history = last.Terms
-	c.Layout, c.Lockstep, c.nextLayout = log.Layout, last.Lockstep, nil
+	c.Layout = log.Layout
+	c.Lockstep = last.Lockstep
+	c.nextLayout = nil
 	c.Totals = monitor.TotalsFor(c.plan.Graph, last.Totals)
 	c.deltas.load(log)
 	c.side.load(log)

@@ -64,7 +64,9 @@ func (ps *Positions) load(log *Recorded) {
 		}
 	}
 	ps.loadMarks(log)
-	ps.origins, ps.uids, ps.setBack = log.Epoch.Origins, log.Epoch.UIDs, log.setBack
+	ps.origins = log.Epoch.Origins
+	ps.uids = log.Epoch.UIDs
+	ps.setBack = log.setBack
 	ps.indexes, ps.forgotten = nil, nil
 }
 

@@ -38,7 +38,9 @@ type Rewinds struct {
 }
 
 func (rw *Rewinds) load(log *Recorded) {
-	rw.Marks, rw.compactions, rw.rereads = log.Epoch.Rewinds, log.Epoch.Compactions, log.Epoch.Rereads
+	rw.Marks = log.Epoch.Rewinds
+	rw.compactions = log.Epoch.Compactions
+	rw.rereads = log.Epoch.Rereads
 	rw.rereads.Missed = log.misses
 }
 

@@ -53,7 +53,9 @@ func (sr *SinkRecords) load(log *Recorded) {
 			sr.Handles[node] = handle
 		}
 	}
-	sr.Outboxes, sr.Refreshes, sr.Reopened = log.Epoch.Outboxes, log.Epoch.Refreshes, log.Epoch.Reopened
+	sr.Outboxes = log.Epoch.Outboxes
+	sr.Refreshes = log.Epoch.Refreshes
+	sr.Reopened = log.Epoch.Reopened
 	sr.loadLedgers(log)
 }
 

@@ -46,7 +46,9 @@ type Topics struct {
 }
 
 func (ts *Topics) load(log *Recorded) {
-	ts.restored, ts.frozen, ts.beforeAdoption = log.restored, log.frozen, log.beforeAdoption
+	ts.restored = log.restored
+	ts.frozen = log.frozen
+	ts.beforeAdoption = log.beforeAdoption
 	ts.loadUnused(&log.Epoch)
 	ts.loadPatterns(log)
 	ts.loadUnstarted(log)
