@@ -10,7 +10,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -172,7 +171,7 @@ func aggregateSpec() *operators.Spec {
 			}
 			var err error
 			p.Output, err = columnar.NewSchema(columns...)
-			p.Combine = &traits.Combining{Partials: p.Output, New: func(*statestore.View) (traits.Combiner, error) { return nil, nil }}
+			p.Combine = &operators.Combining{Partials: p.Output, New: func(*statestore.View) (operators.Combiner, error) { return nil, nil }}
 			return p, err
 		},
 	}

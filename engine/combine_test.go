@@ -13,7 +13,6 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/operator"
-	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/testkit/testwait"
 	"github.com/millrace/millrace/operators"
@@ -125,7 +124,7 @@ func stallUntilCombined(t *testing.T) func(*operators.Plan) {
 			op, err := newOperator()
 			return stalled{op, op.(operator.PartialProcessor), ctx.Done()}, err
 		}
-		p.Combine.New = func(scratch *statestore.View) (traits.Combiner, error) {
+		p.Combine.New = func(scratch *statestore.View) (operators.Combiner, error) {
 			resume()
 			return newCombiner(scratch)
 		}
@@ -145,7 +144,7 @@ func TestAHotKeyIsCombinedBeforeTheExchange(t *testing.T) {
 		t.Run("a combiner panics", func(t *testing.T) {
 			broken = runHotKey(t, 2, func(p *operators.Plan) {
 				create := p.Combine.New
-				p.Combine.New = func(scratch *statestore.View) (traits.Combiner, error) {
+				p.Combine.New = func(scratch *statestore.View) (operators.Combiner, error) {
 					if !failed.Swap(true) {
 						panic("a bug")
 					}

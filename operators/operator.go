@@ -113,6 +113,8 @@ type Plan struct {
 	// Corrected is set in place of Timing by an operator whose windows never close, so that its results are a table. It only
 	// describes those windows.
 	Corrected *Timing
+	// Combine is set by a keyed operator whose rows can be reduced before they travel to its tasks.
+	Combine *Combining
 
 	// StateVersion and StateLayout identify the state's format: a change of either
 	// makes old state unusable, except for the versions that OldestState admits.

@@ -17,7 +17,7 @@
 // The suite first does a plain run (one batch, then end of input) and compares it with Want. It then
 // repeats the run many times, randomizing everything that an engine may vary: batch boundaries, the
 // interleaving of splits (for Exact and Convergent), the number of instances, garbage in unselected
-// rows, watermark timing, which rows are combined (see traits.Combining), aborted and replayed
+// rows, watermark timing, which rows are combined (see operators.Combining), aborted and replayed
 // epochs, and crashes with recovery from the changelog, with or without a checkpoint. The output must match: the same rows for Exact, the same last row per
 // key for Convergent (each change must be consistent with the table), and the same rows given the
 // same arrival order for Arrival.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -46,7 +45,7 @@ type trial struct {
 	forwarded int64
 	given     int64 // the highest watermark that an instance has had
 	encoder   columnar.KeyEncoder
-	combiners [2]traits.Combiner // nil until needed
+	combiners [2]operators.Combiner // nil until needed
 }
 
 type change struct{ key, value []byte }

@@ -8,7 +8,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/webhook"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/contract/traits"
+	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 
@@ -85,7 +85,7 @@ func TestShapeCoversPartials(t *testing.T) {
 		t.Errorf("the shapes are %s, with other partials %s, and without any %s", first, second, Shape(p))
 	}
 	without := Shape(p)
-	if op.Combine = (&traits.Combining{Scope: traits.OneWorker}); Shape(p) != without {
+	if op.Combine = (&operators.Combining{Scope: operators.OneWorker}); Shape(p) != without {
 		t.Error("partials that do not travel change the shape")
 	}
 }

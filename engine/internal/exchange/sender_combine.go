@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/engine/internal/preview"
-	"github.com/millrace/millrace/internal/contract/traits"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -39,7 +39,7 @@ var (
 	withinShard   = payoff{reduction: 8, bypass: 64} // within a shard, sending a row costs only a copy
 )
 
-// Combiners reduces the rows that the chains of one shard send over one hop; see traits.Combining. The chains share
+// Combiners reduces the rows that the chains of one shard send over one hop; see operators.Combining. The chains share
 // the combiners: a chain borrows one for a batch, and there are only as many combiners as have been in use at once.
 //
 // If the tasks are all in this shard, the aim is to take work off a task that falls behind. A chain flushes its combiner
@@ -64,7 +64,7 @@ type Combiners struct {
 }
 
 type combiner struct {
-	traits.Combiner
+	operators.Combiner
 	scratch *statestore.View
 	// Since the last flush: the rows that the combiner was offered, and the rows and partials that were sent for them.
 	offered, sent int

@@ -12,7 +12,6 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -63,7 +62,7 @@ type combineRig struct {
 
 func newCombineRig(t *testing.T, chains int, keyBytes int64) *combineRig {
 	r := &combineRig{t: t, sums: map[string]int64{}, receiver: testExchange(1, func(n *dsl.Node) {
-		n.Op.Combine = &traits.Combining{Partials: testSchema, New: func(scratch *statestore.View) (traits.Combiner, error) {
+		n.Op.Combine = &operators.Combining{Partials: testSchema, New: func(scratch *statestore.View) (operators.Combiner, error) {
 			return &summer{scratch, keyBytes, map[string]int64{}}, nil
 		}}
 	})}

@@ -61,8 +61,6 @@ type Traits[Plan any] struct {
 	// BeforeEach is Before for an operator with named inputs. It has a stage or nil for each, which runs as the
 	// node NAME.INPUT_keys. An input with Changes cannot have one.
 	BeforeEach []*Plan
-	// Combine is set by a keyed operator whose rows can be reduced before they travel to its tasks.
-	Combine *Combining
 	// Holds is set if the operator buffers rows whose columns StateLayout does not name. It returns a new
 	// HeldRows for the given Context.Wanted, which has an element for each input.
 	Holds func(wanted [][]string) HeldRows

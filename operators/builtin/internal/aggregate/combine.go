@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millrace/millrace/internal/contract/traits"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -16,28 +15,28 @@ import (
 
 // combining returns the plan for pre-aggregation, or nil if a call needs the rows themselves. newFiller returns an
 // instance of the operator that only accumulates, and the tables that hold its groups once it is open.
-func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *traits.Combining {
+func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
 	// Workers of older releases cannot decode partials with elements, and can run beside this worker unless the
 	// aggregate has a shared set. So only such an aggregate sends elements to other workers.
 	travels := c.elements == 0 || c.sharedSets > 0
 	// On one worker, a user-defined function has always received a file's rows in order, which decides how floats
 	// round.
 	custom := slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Custom })
-	scope := traits.AnyWorkers
+	scope := operators.AnyWorkers
 	switch {
 	case slices.ContainsFunc(c.calls, c.needsRows), custom && !travels:
 		return nil
 	case custom:
-		scope = traits.SeveralWorkers
+		scope = operators.SeveralWorkers
 	case !travels:
-		scope = traits.OneWorker
+		scope = operators.OneWorker
 	}
 	partials := &columnar.Schema{Columns: append(slices.Clone(by), columnar.Column{Name: "partial", Type: columnar.Type{Kind: columnar.Bytes}})}
-	return &traits.Combining{
+	return &operators.Combining{
 		Partials: partials,
 		Version:  partialsVersion,
 		Scope:    scope,
-		New: func(scratch *statestore.View) (traits.Combiner, error) {
+		New: func(scratch *statestore.View) (operators.Combiner, error) {
 			m := &combiner{compute: c, cols: verb.NewBuffers(partials.Columns), batch: columnar.Batch{Schema: partials}}
 			m.filler, m.groups = newFiller()
 			return m, m.filler.Open(&operators.Context{State: scratch})
@@ -67,7 +66,7 @@ type combiner struct {
 	buffer []byte
 }
 
-// Add implements traits.Combiner. It returns the rows that fail, so that the operator gets and reports them.
+// Add implements operators.Combiner. It returns the rows that fail, so that the operator gets and reports them.
 func (m *combiner) Add(b *columnar.Batch) ([]int32, error) {
 	m.failed.rows = m.failed.rows[:0]
 	err := m.filler.Process(0, b, &m.failed)
@@ -75,7 +74,7 @@ func (m *combiner) Add(b *columnar.Batch) ([]int32, error) {
 	return m.failed.rows, err
 }
 
-// Flush implements traits.Combiner.
+// Flush implements operators.Combiner.
 func (m *combiner) Flush(emit func(*columnar.Batch) error) error {
 	m.labels = m.groups.rows.Namespaces(m.labels[:0])
 	for _, label := range m.labels {

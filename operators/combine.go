@@ -1,4 +1,4 @@
-package traits
+package operators
 
 import (
 	"github.com/millrace/millrace/operators/columnar"
@@ -7,7 +7,8 @@ import (
 
 // Combining lets a keyed operator with one input reduce its rows before they travel to its tasks, so that
 // a hot key does not load one processor or one machine. A Combiner turns many rows of a key into a partial
-// result, and the operator, which must be an operator.PartialProcessor, takes that in their place.
+// result, and the operator takes that in their place, in its method
+// ProcessPartials(b *columnar.Batch, out Output) error.
 //
 // The engine combines only while that leaves far fewer partials than rows. It may
 // combine any subset of an epoch's rows, in any number of combiners, and delivers partials and the other
