@@ -89,7 +89,8 @@ func (tr *trial) checkVersions() {
 		versions, shards = append(versions, l.Version), append(shards, l.Shards)
 	}
 	tr.t.Logf("the layouts had %v shards", shards)
-	if versions = slices.Compact(versions); max(len(versions), 1) != tr.file.version {
-		tr.t.Errorf("the layouts had the versions %v, want %d", versions, tr.file.version)
+	versions = slices.Compact(versions)
+	if want := tr.file.version + tr.upgrades; max(len(versions), 1) != want {
+		tr.t.Errorf("the layouts had the versions %v, want %d", versions, want)
 	}
 }

@@ -49,12 +49,13 @@ type trial struct {
 	kafka            *kgo.Client
 	admin            *kadm.Client
 
-	program string // of the next worker
-	file    deployment
-	feed    *feed
-	results *results
-	deck    []blow                     // to be dealt, so that each comes once before any comes twice
-	pauses  map[string][]time.Duration // by step
+	program  string // of the next worker
+	upgrades int    // how often another program has taken the shards over; it gives the same file another version
+	file     deployment
+	feed     *feed
+	results  *results
+	deck     []blow                     // to be dealt, so that each comes once before any comes twice
+	pauses   map[string][]time.Duration // by step
 }
 
 // startTrial starts the input, and no worker yet.

@@ -77,6 +77,7 @@ func upgrade(t *testing.T, shards int, last fault) {
 		rig.BackUp(t, nodes[0].Addr)
 	})
 	if shards > 1 { // otherwise no layout shows the version
+		tr.upgrades++
 		tr.update()
 	}
 	tr.finish()

@@ -129,8 +129,16 @@ func (w *testWorker) shard(partitions ...int32) *testShard {
 	return s
 }
 
+// reachLastCommit gives the shard the number and the history of the last epoch.
+func (s *testShard) reachLastCommit() {
+	last := committed.Record{Epoch: s.r.record.Epoch, Terms: s.r.record.Terms, Names: s.Last.Names.StableNames}
+	_, err := s.Last.Load(&committed.Recorded{Epoch: last})
+	s.r.must(err)
+	s.Last.Number.Store(last.Epoch)
+}
+
 func (s *testShard) tryLoad(ctx context.Context) error {
-	s.Last.Number.Store(s.r.record.Epoch)
+	s.reachLastCommit()
 	s.Last.Changelog = s.r.record.Changelog
 	return s.Load(ctx)
 }
@@ -225,6 +233,7 @@ func (s *testShard) commit() {
 	r := s.r
 	r.record.Format = committed.Format
 	r.record.Epoch++
+	r.record.Terms = committed.History{"rig": r.record.Epoch}
 	record, err := json.Marshal(&r.record)
 	r.must(err)
 	r.must(s.producer.Append(r.plan.SplitsTopic(), 0, 1, []byte("epoch"), record))
@@ -235,7 +244,7 @@ func (s *testShard) commit() {
 		s.Last.Changelog.Ends[p] = max(s.Last.Changelog.Ends[p], written+1)
 	}
 	r.model = s.open
-	s.Last.Number.Store(r.record.Epoch)
+	s.reachLastCommit()
 	s.Finalize(true)
 	for _, t := range s.tasks() {
 		r.must(s.Checkpoint(r.plan.Stages[0].Head, t, r.record.Epoch))
