@@ -49,5 +49,5 @@
 // # Tests
 //
 // The scripts in testdata have an event on each line, and the watermarks and reasons after it. They follow the tables of
-// docs/reference/event-time.md. Package engine/internal/lifecycle tests whole pipelines against a model.
+// docs/internals/event-time.md. Package engine/internal/lifecycle tests whole pipelines against a model.
 package eventtime
