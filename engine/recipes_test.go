@@ -57,7 +57,8 @@ var recipes = map[string]recipe{
 func TestRecipes(t *testing.T) {
 	page, err := os.ReadFile("../docs/guide/recipes.md")
 	noError(t, err)
-	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	events, _, _ := strings.Cut(string(page), "## Recipes for time series")
+	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(events, -1)
 	if len(blocks) != 1+len(recipes) {
 		t.Fatalf("the page has %d blocks, want the source and %d recipes", len(blocks), len(recipes))
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,9 +32,10 @@ var tickSymbols = []string{"ACME", "BOLT", "CORK"}
 func TestRecipesForTimeSeries(t *testing.T) {
 	page, err := os.ReadFile("../docs/guide/recipes.md")
 	noError(t, err)
+	_, section, _ := strings.Cut(string(page), "## Recipes for time series")
 	files, options := map[string]string{}, dsl.Options{}
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(pipeline: (\\w+).*?)```").FindAllStringSubmatch(string(page), -1) {
-		g, err := dsl.Parse("time-series.md", []byte(block[1]), dsl.Catalog{})
+	for _, block := range regexp.MustCompile("(?s)```yaml\n(pipeline: (\\w+).*?)```").FindAllStringSubmatch(section, -1) {
+		g, err := dsl.Parse("recipes.md", []byte(block[1]), dsl.Catalog{})
 		noError(t, err)
 		if warnings := dsl.Lint(g); len(warnings) > 0 {
 			t.Errorf("%v\n%s", warnings, block[1])

@@ -34,7 +34,7 @@ func TestBackupGuide(t *testing.T) {
 func TestGuideExamples(t *testing.T) {
 	t.Parallel()
 	example := regexp.MustCompile("(?s).*```console\n.*?```")
-	for _, name := range []string{"pipelines", "sql", "testing", "changing", "state", "workers", "troubleshooting-pipelines"} {
+	for _, name := range []string{"pipelines", "sql", "testing", "changing", "state", "workers", "troubleshooting"} {
 		t.Run(name, func(t *testing.T) {
 			if name != "pipelines" { // each page starts the program many times
 				testseed.Slow(t)
