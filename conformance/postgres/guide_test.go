@@ -38,8 +38,9 @@ func TestTheGuideToOutsideChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	setup, section, _ := strings.Cut(string(page), "\n## Events and remedies\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	_, changes, _ := strings.Cut(string(page), "\n## When a database has changed\n")
+	setup, section, _ := strings.Cut(changes, "\n### Events and remedies\n")
+	section, _, _ = strings.Cut(section, "\n### ")
 	rows := tableRows(section)
 	if len(rows) < 9 {
 		t.Fatalf("the page has only %d events", len(rows))
