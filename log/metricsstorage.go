@@ -34,7 +34,7 @@ var (
 	scrubs = families.New(metrics.Counter, "millrace_storage_scrubs_total",
 		"Finished searches of all partitions for damage.")
 	scrubRead = families.New(metrics.Counter, "millrace_storage_scrub_read_bytes_total",
-		"Bytes of segments that those searches have read.")
+		"Bytes of segments that searches for damage have read.")
 	damagedRanges = families.New(metrics.Gauge, "millrace_storage_damaged_ranges",
 		"Runs of damaged batches that are known and not repaired. Their records cannot be read from this node.")
 	repairedRanges = families.New(metrics.Counter, "millrace_storage_repaired_ranges_total",

@@ -22,7 +22,7 @@ func init() {
 			{1, "flexible"},
 		},
 		deviations: []string{"Broker configs that are topic defaults can be changed (`log.retention.ms` and the like), for all nodes at once, and so can `backup.interval.ms` and `backup.retention.ms`. The rates of replication throttles (`leader.replication.throttled.rate` and the like) can also be set for one node. All others are static and rejected with INVALID_REQUEST.",
-			"Groups have [these configs](settings.md#consumer-groups). Others, such as `errors.deadletterqueue.*` and those of streams groups, are refused with INVALID_CONFIG.",
+			"Groups have [these configs](../reference/settings.md#consumer-groups). Others, such as `errors.deadletterqueue.*` and those of streams groups, are refused with INVALID_CONFIG.",
 		},
 	}, incrementalAlterConfigs)
 }

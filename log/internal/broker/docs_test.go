@@ -14,13 +14,13 @@ import (
 
 func TestDocsAreCurrent(t *testing.T) {
 	golden(t, "../../../docs/reference/kafka-protocol.md", protocolDocs())
+	golden(t, "../../../docs/internals/kafka-requests.md", requestDocs())
 }
 
 // protocolDocs is docs/reference/kafka-protocol.md: what is served, from the handlers that serve it.
 func protocolDocs() string {
 	var b strings.Builder
 	b.WriteString(docsIntro)
-	b.WriteString("\n## Keys and versions\n\n")
 	b.WriteString("| Key | Name | Versions |\n|--:|---|---|\n")
 	for _, h := range handlers() {
 		r := h.levels[len(h.levels)-1]
@@ -31,45 +31,83 @@ func protocolDocs() string {
 		b.WriteString(" |\n")
 	}
 	b.WriteString(docsDeviations)
-	for _, h := range handlers() {
-		if len(h.deviations) > 0 {
-			fmt.Fprintf(&b, "\n### %s\n\n- %s\n", kmsg.NameForKey(h.key), strings.Join(h.deviations, "\n- "))
-		}
-	}
 	b.WriteString(docsLimits())
 	return b.String()
 }
+
+// requestDocs is docs/internals/kafka-requests.md: the deviations that each handler declares.
+func requestDocs() string {
+	var b strings.Builder
+	b.WriteString(docsRequestsIntro)
+	for _, h := range handlers() {
+		if len(h.deviations) > 0 {
+			fmt.Fprintf(&b, "\n## %s\n\n- %s\n", kmsg.NameForKey(h.key), strings.Join(h.deviations, "\n- "))
+		}
+	}
+	return b.String()
+}
+
+const docsRequestsIntro = `# Deviations by request
+
+<!-- Generated from the handlers in log/internal/broker: go test ./log/internal/broker -run TestDocs -update -->
+
+This page lists where each request differs from Apache Kafka. [The Kafka protocol](../reference/kafka-protocol.md) has the versions, the limits and the differences that most users meet.
+`
 
 const docsIntro = `# The Kafka protocol
 
 <!-- Generated from the handlers in log/internal/broker: go test ./log/internal/broker -run TestDocs -update -->
 
-A Millrace node speaks Apache Kafka's protocol, as brokers of version 4 do.
-The ranges of versions depend only on the cluster's finalized feature level
-(` + "`millrace.version`" + `), so every node of a cluster gives the same answer; this is the latest level.
+A Millrace node speaks the protocol of Apache Kafka 4, so Kafka's [clients](../guide/clients.md) and tools connect to it as to any broker:
 
-ApiVersions also carries the finalized features ` + "`transaction.version=2`" + ` (KIP-890),
-` + "`group.version=1`" + ` (KIP-848) and ` + "`share.version=1`" + ` (KIP-932) from version 3 on, which is what makes clients use them.
+` + "```" + `sh
+kcat -b 127.0.0.1:9092 -L
+` + "```" + `
 
-An API key that is not listed, or a version outside its range, closes the connection,
-as in Kafka; only ApiVersions is answered in any version.
+This page lists the requests that a node serves, where it differs from Kafka, and its limits.
+
+## Keys and versions
+
+The versions depend only on the cluster's feature level (` + "`millrace.version`" + `), so all nodes of a cluster serve the same ones. The table shows the latest level.
+As in Kafka, any other key or version closes the connection. Only ApiVersions is answered in every version.
+
+ApiVersions also announces ` + "`transaction.version=2`" + ` (KIP-890), ` + "`group.version=1`" + ` (KIP-848) and ` + "`share.version=1`" + ` (KIP-932), so that clients use these features.
+
 `
 
 const docsDeviations = `
 ## Deviations from Apache Kafka
 
-- Record batches of format 2 are stored as they were received. Formats 0 and 1 are
-  refused, and nothing is converted for an old consumer.
-- Listeners are bound to loopback addresses unless told otherwise; on one without
-  authentication everyone is ` + "`User:ANONYMOUS`" + `.
-- The answer tells clients to connect to the address that they came to, unless an
-  advertised address is set.
-- Requests that brokers send to each other are not served, except AddPartitionsToTxn of
-  versions 4 and 5, which takes the right to act on the cluster.
-- A refused request has Kafka's error code for its version: a code that the version does not
-  know is replaced by the nearest one (PRODUCER_FENCED by INVALID_PRODUCER_EPOCH,
-  TRANSACTION_ABORTABLE by INVALID_TXN_STATE, KAFKA_STORAGE_ERROR by
-  NOT_LEADER_OR_FOLLOWER). Messages beside the codes are Millrace's own.
+These are the differences that an application or an operator is likely to meet. [Deviations by request](../internals/kafka-requests.md) has the details for authors of clients.
+
+### Defaults
+
+- A topic keeps its records forever, because ` + "`retention.ms`" + ` is -1 rather than a week.
+- A share group begins at the earliest record, and reads only committed records.
+- The first rebalance of an empty group waits until nobody has joined for 100 ms. Kafka waits 3 s.
+- A node listens on loopback. It tells each client to use the address that the client connected to, unless you set an advertised address.
+
+### Records
+
+- A node stores batches as it receives them, whatever ` + "`compression.type`" + ` says. It refuses the record formats 0 and 1, and converts nothing for old consumers.
+- A node checks each batch's header and checksum, but usually does not decompress it. Only the consumer then notices a malformed record.
+- If a topic has ` + "`isolation.level=read_committed`" + `, no consumer gets the records of open or aborted transactions. Kafka lacks this topic config, so exclude it when a tool copies configs to Kafka.
+- A consumer that names its rack always reads from an in-sync replica there. Kafka needs ` + "`replica.selector.class`" + ` for that.
+- A node that is cut off from the controller and from an in-sync replica refuses records, even with ` + "`acks=1`" + `. Kafka takes such records, and later loses them.
+
+### Administration
+
+- The only dynamic broker configs are topic defaults, the settings of backups and the rates of replication throttles.
+- You cannot delete, expand or reconfigure internal topics.
+- A topic is not created automatically within five minutes after CreateTopics was refused for its name.
+- Preferred leaders return by themselves, a few seconds after their node is in sync.
+- Deleting a user's last credential closes the user's connections immediately.
+- Requests between brokers are not served, except versions 4 and 5 of AddPartitionsToTxn, which need the right to act on the cluster.
+
+### Errors
+
+A refused request has Kafka's error code, with Millrace's own message. If the request's version does not know the code, it gets the nearest code that it knows.
+PRODUCER_FENCED becomes INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTABLE becomes INVALID_TXN_STATE, and KAFKA_STORAGE_ERROR becomes NOT_LEADER_OR_FOLLOWER.
 `
 
 // docsLimits is the table of the default limits.
@@ -112,21 +150,19 @@ func size(n int) string {
 const docsLimitsIntro = `
 ## Limits
 
-Over one of these limits a request waits, or the node closes the connection and logs why.
-[Connection limits](settings.md#connection-limits) are configurable.
+These limits are fixed, except for the idle time, which is a [setting](settings.md#node-settings). Over a limit, a request waits, or the node closes the connection and logs why.
 
 | What | Limit |
 |---|---|
 `
 
 const docsReservation = `
-A small request, of up to 8 KiB and a few topics, partitions or groups, never waits for
-those of other clients: each connection has that much memory for itself, beside the limits
-above. Memory for a request above 256 KiB is reserved as its bytes arrive. When there is
-too little, each client (user, address and client id) has an equal share, and the node
-closes connections that are too slow, one after the other; its log names them.
+Each connection has its own memory for a small request of up to 8 KiB, so such a request never waits for other clients.
+Memory for a request above 256 KiB is reserved as its bytes arrive. When memory is short, each client (user, address and client id) gets an equal share,
+and the node closes the connections that are too slow.
 
-A node [reserves memory for decoding](../adr/0001-requests-are-walked-before-they-are-decoded.md) first.
-So an ordinary request can name about 40 000 topics, partitions or groups, and every
-request at least 10 000; DescribeConfigs with synonyms or documentation can name 5 000.
+An ordinary request can name about 40 000 topics, partitions or groups, because a node [reserves memory for decoding](../adr/0001-requests-are-walked-before-they-are-decoded.md) first.
+Every request can name at least 10 000, except DescribeConfigs with synonyms or documentation, which can name 5 000.
+
+Fetch sessions, groups and [share groups](../internals/kafka-requests.md#sharefetch) have further limits, which are listed [with their requests](../internals/kafka-requests.md).
 `
