@@ -6,8 +6,6 @@
 //	go run ./bench -rows 8000000        a larger input
 //	go run ./bench -against HEAD~1      in turns with another revision
 //
-// With -against 01e7e26 the scenarios avro, protobuf and parquet are compared with JSON there.
-//
 // It reports the whole process's CPU time per event, user and system, including the log. On a
 // shared machine that varies by a tenth where wall time varies by half. The sides run alternately,
 // and each ratio is the median over adjacent pairs.

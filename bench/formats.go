@@ -16,8 +16,7 @@ import (
 )
 
 // A format scenario reads ten flat fields in one format, and compares that with reading the same rows as
-// JSON. A twin that lacks the format reads JSON, so -against 01e7e26 gives the cost as a part of what
-// JSON cost there.
+// JSON.
 type format struct {
 	name string
 	// files says that the format and its JSON are read from files, and not from a topic.
