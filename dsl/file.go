@@ -36,7 +36,7 @@ type reading struct {
 	errs      spec.Errors
 	count     int // errors found, including those beyond maxErrors
 
-	variant  Variant
+	variant  variant
 	partial  bool // see ParseUpTo
 	hadSinks bool // a partial file had sinks of its own
 

@@ -46,8 +46,8 @@ type Graph struct {
 	workersPos    spec.Pos    // of options.workers
 	chartWarnings spec.Errors // for Lint
 
-	parseAs func(Variant) (*Graph, error) // parses the file again
-	variant Variant
+	parseAs func(variant) (*Graph, error) // parses the file again
+	variant variant
 }
 
 // Kind is a node's role in the graph.

@@ -31,15 +31,15 @@ func (g *Graph) WithLateCalls(late map[string]operator.LateCalls) (*Graph, error
 }
 
 // configOf returns the configuration that an operator is planned with.
-func (variant Variant) configOf(n *Node) spec.Config {
+func (v variant) configOf(n *Node) spec.Config {
 	c := n.Config
 	if n.part != nil && c.Values != nil {
 		c.Values = maps.Clone(c.Values)
 		c.Values[operator.Generated] = spec.Value{Bool: true}
 	}
-	if variant.late != nil && len((*variant.late)[n.Name]) > 0 {
+	if v.late != nil && len((*v.late)[n.Name]) > 0 {
 		c.Values = maps.Clone(c.Values)
-		(*variant.late)[n.Name].AddTo(c)
+		(*v.late)[n.Name].AddTo(c)
 		c.Values[operator.ShowLacking] = spec.Value{Bool: n.part != nil}
 	}
 	return c

@@ -47,15 +47,15 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 // The text can use other files only if the catalog has ReadFile. Their paths start at the folder of name.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
 	catalog = catalog.orDefault() // so that parseAs has the same secrets and used files
-	g, err := parse(name, text, catalog, Variant{})
+	g, err := parse(name, text, catalog, variant{})
 	if err == nil {
 		text := slices.Clone(text)
-		g.parseAs = func(variant Variant) (*Graph, error) { return parse(name, text, catalog, variant) }
+		g.parseAs = func(variant variant) (*Graph, error) { return parse(name, text, catalog, variant) }
 	}
 	return g, err
 }
 
-func parse(name string, text []byte, catalog Catalog, variant Variant) (*Graph, error) {
+func parse(name string, text []byte, catalog Catalog, variant variant) (*Graph, error) {
 	catalog = catalog.orDefault()
 	text = bom.Decode(text)
 	r := &reader{

@@ -40,7 +40,7 @@ func ParseUpTo(name string, text []byte, catalog Catalog, u UpTo) (*Graph, error
 	catalog = catalog.orDefault() // so that the whole file has the same used files
 	whole := catalog
 	catalog.part = &pipelinePart{UpTo: u}
-	g, err := parse(name, text, catalog, Variant{})
+	g, err := parse(name, text, catalog, variant{})
 	if err = cmp.Or(catalog.part.err, err); err != nil {
 		return nil, err
 	}

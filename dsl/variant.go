@@ -2,15 +2,15 @@ package dsl
 
 import "github.com/millrace/millrace/internal/contract/operator"
 
-// A Variant holds the choices in a graph that follow from the pipeline's stored state, and not from its file.
-type Variant struct {
+// A variant holds the choices in a graph that follow from the pipeline's stored state, and not from its file.
+type variant struct {
 	late    *map[string]operator.LateCalls // see Graph.WithLateCalls
 	narrow  *[]string                      // see Graph.WithNarrowJoins
 	windows *map[string]string             // see Graph.WithWindowOrder
 }
 
 // reparse returns another variant of the same pipeline.
-func (g *Graph) reparse(variant Variant) (*Graph, error) {
+func (g *Graph) reparse(variant variant) (*Graph, error) {
 	other, err := g.parseAs(variant)
 	if err != nil {
 		return nil, err

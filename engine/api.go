@@ -34,8 +34,6 @@ type (
 	Remote = monitor.Remote
 	// Histogram is a distribution of durations, in the form that Prometheus uses.
 	Histogram = monitor.Histogram
-	// Bucket is a bucket of a Histogram.
-	Bucket = monitor.Bucket
 	// Status is the stage of a pipeline's life.
 	Status = monitor.Status
 )

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -58,9 +59,12 @@ func TestScrape(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
 		g := &dsl.Graph{Name: "p", Nodes: []*dsl.Node{{}, {Op: &operators.Plan{Key: [][]string{{}}}}, {MaxAge: s}}}
+		epochs := engine.Histogram{Count: 6, Sum: 7 * s}
+		epochs.Buckets = slices.Grow(epochs.Buckets, 1)[:1]
+		epochs.Buckets[0].UpTo, epochs.Buckets[0].Count = s, 5
 		stats := engine.Stats{
 			Status: engine.StatusRunning, Epoch: 1, Aborts: 2, RowsIn: 3, LastCommit: time.UnixMilli(4500), Restored: 10, ToRestore: 50,
-			EpochDurations:  engine.Histogram{Count: 6, Sum: 7 * s, Buckets: []engine.Bucket{{UpTo: s, Count: 5}}},
+			EpochDurations:  epochs,
 			CommitDurations: engine.Histogram{Count: 6, Sum: s},
 			Counters:        map[string]map[string]int64{"in": {"skipped": 32}},
 			Delays:          []engine.Delay{{Source: "in", For: 35 * s, Stalled: true}},
