@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/logrange"
 )
 
 // The archives in cli/testdata/state have what the releases really wrote. These tests cover the forms that none of them
@@ -86,6 +87,53 @@ func TestARefusedEditIsNotMigrated(t *testing.T) {
 		s.add(1)
 		s.resumes(Options{}, 12)
 		s.expectPresentFormat()
+	})
+}
+
+// storeAsOldAndTruncated gives the last record format 0, and one offset more than each partition of the changelog has.
+func (s *site) storeAsOldAndTruncated(partitions int) {
+	s.t.Helper()
+	found, err := s.client.ListOffsets(s.t.Context(), client.HighWatermark, logrange.Partitions("p.changelog", partitions)...)
+	s.must(err)
+	ends := make([]int64, partitions)
+	for tp, end := range found {
+		ends[tp.Partition] = end + 1
+	}
+	s.storeAs(0, func(fields map[string]any) { fields["changelog"] = committed.Extent{Ends: ends} })
+}
+
+// The migration appends layouts to the changelog, which take the offsets of the lost records.
+func TestAMigrationDoesNotHideATruncatedChangelog(t *testing.T) {
+	refuses := func(s *site, file string, o Options) {
+		s.t.Helper()
+		before := s.splitsRecords()
+		s.refused(file, o, "the changelog has lost records")
+		if !maps.Equal(s.splitsRecords(), before) {
+			s.t.Error("the refused run has changed the records")
+		}
+	}
+	for _, o := range []Options{{}, {AtLeastOnce: true}} {
+		t.Run(fmt.Sprint("at least once: ", o.AtLeastOnce), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.stopAt11(o)
+				s.storeAsOldAndTruncated(1)
+				refuses(s, totalsFile, o)
+				s.add(5)
+				o.State = &StatePolicy{Drop: []string{"t"}}
+				s.resumes(o, 5)
+				s.expectPresentFormat()
+			})
+		})
+	}
+	t.Run("several shards", func(t *testing.T) {
+		inBadSite(t, func(t *testing.T, s *badSite) {
+			a, b := s.spread(Options{})
+			s.continues()
+			s.crash(a, b)
+			time.Sleep(time.Second) // for the last commit markers
+			s.storeAsOldAndTruncated(6)
+			refuses(s.site, spreadFile, Options{Worker: "a", Dir: s.dir})
+		})
 	})
 }
 

@@ -53,10 +53,10 @@ func (x *Extent) writtenSince(before Extent) map[int]int64 {
 	return ends
 }
 
-// extent returns the extent of the last epoch, from its record and its commit ID.
-func (s *RecoveryScan) extent(commitID string) Extent {
-	x := s.Recorded.Epoch.Changelog
-	if epoch, _, _ := offsetmeta.Parse(commitID); epoch != s.Recorded.Epoch.Epoch {
+// extent returns the extent of an epoch, from its record and its commit ID.
+func (r *Record) extent(commitID string) Extent {
+	x := r.Changelog
+	if epoch, _, _ := offsetmeta.Parse(commitID); epoch != r.Epoch {
 		return x
 	}
 	x.Ends = slices.Clone(x.Ends)
@@ -105,6 +105,8 @@ func (l *Log) ChangelogEnds(ctx context.Context, partitions []int32) ([]int64, e
 type ChangelogLoss struct {
 	Lost   []string // the missing ranges; empty if there are none
 	starts []int64  // the present log start offsets
+	// ends holds the recorded end offset of each partition that has lost its last records.
+	ends map[int32]int64
 	// Needs is the offset that each partition's checkpoint must have reached to hold all that is lost.
 	Needs []int64
 	// Covered is set if this worker's checkpoints have reached Needs, so that the worker can write the state again.
@@ -115,10 +117,13 @@ func (l *ChangelogLoss) Error() string {
 	return "the changelog has lost records (" + firstOf(l.Lost) + ")"
 }
 
+// Truncated reports whether a partition has lost its last records. No checkpoint covers such a loss.
+func (l *ChangelogLoss) Truncated() bool { return len(l.ends) > 0 }
+
 // findChangelogLoss compares the changelog's partitions with the extent that an epoch had. In a take-over, a shard checks
 // only its own state partitions.
 func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
-	var loss ChangelogLoss
+	loss := ChangelogLoss{ends: map[int32]int64{}}
 	foreign := func(i int) bool {
 		return !l.readOnly && of.Distributed() && i < len(of.State) && int(of.State[i]) != l.shard
 	}
@@ -142,6 +147,7 @@ func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Exte
 		}
 		if i < len(had.Ends) && ends[tp] < had.Ends[i] {
 			need, loss.Lost = math.MaxInt64, append(loss.Lost, offsetRange(tp, ends[tp], had.Ends[i]))
+			loss.ends[tp.Partition] = had.Ends[i]
 		}
 		loss.starts, loss.Needs = append(loss.starts, starts[tp]), append(loss.Needs, need)
 	}

@@ -245,6 +245,7 @@ func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePoli
 	case l.readOnly:
 		for shard, r := range all {
 			if r.Epoch > 0 {
+				r.Changelog = r.extent(s.offsets[shardPartition(l.plan, shard)].Metadata)
 				record.overlay(&r, shard == 0)
 			}
 		}

@@ -105,8 +105,9 @@ func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l 
 }
 
 // CommitMigration raises the pipeline to the present format, in one transaction. The shard must have just been fenced.
-func (s *Shard) CommitMigration(ctx context.Context) error {
-	warnings, err := s.Log.WriteMigration(ctx, s.txn.Log)
+// loss is what a preview has found missing in the changelog.
+func (s *Shard) CommitMigration(ctx context.Context, loss *committed.ChangelogLoss) error {
+	warnings, err := s.Log.WriteMigration(ctx, s.txn.Log, loss)
 	if err == nil {
 		err = s.txn.Log.Commit(ctx, s.groupMeta(), nil)
 	}

@@ -27,7 +27,13 @@ func commitMigration(ctx context.Context, s *shard.Shard, policy *StatePolicy) e
 			return err
 		}
 	}
-	return s.CommitMigration(ctx)
+	preview := s.Log.Preview()
+	preview.RecordsOnly = true
+	found, err := preview.RecoveryScan(ctx, ResumePolicyOf(policy))
+	if err != nil {
+		return err
+	}
+	return s.CommitMigration(ctx, &found.Changelog)
 }
 
 // checkMigration fails if the migration would change results, and the policy does not accept that.

@@ -131,16 +131,21 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	if err != nil {
 		return err
 	}
+	covered := s.State.CheckpointsCover
 	if s.Distributed() {
 		if len(p.Resume.Rewound) > 0 {
 			return shard.RewoundError(p.plan.Graph.Name, p.RecoveryScan)
 		}
-		p.Changelog = committed.ChangelogLoss{} // the worker of each shard may have a checkpoint with that shard's lost records
+		if p.Changelog.Truncated() && len(p.Recorded.Migration.Changelog) > 0 {
+			covered = neverCovered // the shards would refuse the run only after the migration
+		} else {
+			p.Changelog = committed.ChangelogLoss{} // the worker of each shard may have a checkpoint with that shard's lost records
+		}
 	}
 	if err := s.State.Close(); err != nil { // an earlier attempt may have used other stable names
 		return err
 	}
-	found, err := p.review(ctx, s.State.CheckpointsCover)
+	found, err := p.review(ctx, covered)
 	refused := errors.As(err, new(*StateLossError))
 	if refused && p.previewIsOutdated(ctx) {
 		return Check(ctx, s, policy)
@@ -156,6 +161,9 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	}
 	return s.Rights.CheckSweeps(ctx, sweptSinks(found))
 }
+
+// neverCovered makes a review ignore the checkpoints.
+func neverCovered(context.Context, *committed.RecoveryScan) (bool, error) { return false, nil }
 
 // sweptSinks returns the sinks whose refresh lists the keys of their target.
 func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
@@ -355,7 +363,7 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	broken := &committed.BrokenLayout{Layout: p.Recorded.Layout, Cause: p.Changelog.Error()}
 	whole, err := newPlanner(ctx, envOf(s, s.Log.Preview()), p.policy)
 	if err == nil {
-		_, err = whole.review(ctx, func(context.Context, *committed.RecoveryScan) (bool, error) { return false, nil })
+		_, err = whole.review(ctx, neverCovered)
 	}
 	return cmp.Or[error](err, broken)
 }
