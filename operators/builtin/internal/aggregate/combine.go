@@ -16,8 +16,9 @@ import (
 // combining returns the plan for pre-aggregation, or nil if a call needs the rows themselves. newFiller returns an
 // instance of the operator that only accumulates, and the tables that hold its groups once it is open.
 func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
-	// Workers of older releases cannot decode partials with elements, and can run beside this worker unless the
-	// aggregate has a shared set. So only such an aggregate sends elements to other workers.
+	// Only an aggregate with a shared set sends elements to other workers. Whether partials travel is hashed into the
+	// pipeline's stored shape. So a change here needs a migration, or the rows that a killed run has left between its
+	// shards could no longer be drained.
 	travels := c.elements == 0 || c.sharedSets > 0
 	// On one worker, a user-defined function has always received a file's rows in order, which decides how floats
 	// round.

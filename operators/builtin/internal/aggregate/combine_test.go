@@ -147,7 +147,7 @@ func TestMalformedPartialsAreRejected(t *testing.T) {
 	}
 }
 
-// Partials between workers are a part of a pipeline's shape, which must stay that of older workers.
+// Partials between workers are a part of a pipeline's shape, which must match the stored one after a crash.
 func TestOnlySharedSetsTravelBetweenWorkers(t *testing.T) {
 	for second, want := range map[string]bool{"count_distinct(ad) where ok": true, "count_distinct(page)": false} {
 		compute := operatortest.Map{{"a", "count_distinct(ad)"}, {"b", second}}
