@@ -9,6 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
@@ -27,11 +28,12 @@ const (
 	maxSummed    = 10_000
 )
 
-// summary stands for the files that a source has forgotten. It is committed as a position:
+// summary stands for the files that a source has forgotten. It is committed as a position, after nextNumber:
 //
 //	version  files  lines  prints
 //	1 byte   8      8      16 each
 type summary struct {
+	nextNumber   int32 // above the numbers of their splits
 	files, lines int64
 	prints       []fingerprint // of up to maxSummed files that were read to their ends, oldest first
 }
@@ -45,12 +47,16 @@ type fingerprint struct {
 const summaryVersion = 5
 
 func parseSummary(b []byte) (s summary, ok bool) {
+	number, b := cutNumber(b)
 	if len(b) < 17 || len(b)%16 != 1 || b[0] != summaryVersion {
 		return s, false
 	}
 	b = b[1:]
 	s.files = int64(next(&b))
 	s.lines = int64(next(&b))
+	if s.nextNumber = number; number == noNumber {
+		s.nextNumber = int32(s.files)
+	}
 	for len(b) > 0 {
 		s.prints = append(s.prints, fingerprint{next(&b), int64(next(&b))})
 	}
@@ -64,7 +70,7 @@ func (s summary) bytes() []byte {
 		b = binary.BigEndian.AppendUint64(b, p.hash)
 		b = binary.BigEndian.AppendUint64(b, uint64(p.length))
 	}
-	return b
+	return prependNumber(s.nextNumber, b)
 }
 
 // add counts the files that a split has read up to a position, unless they were forgotten before. counted is from byPath.
@@ -161,7 +167,9 @@ func (s *source) Gone() (splits []string, position []byte) {
 	for _, path := range s.gone {
 		all.add(path, committed[path], counted)
 		s.kept.forget(path) // without a position it would be read again
-		splits = append(splits, s.names.idOf(path))
+		id := s.names.idOf(path)
+		all.nextNumber = max(all.nextNumber, s.numberOf(connectors.Split{ID: id})+1)
+		splits = append(splits, id)
 	}
 	return splits, all.bytes()
 }

@@ -68,6 +68,7 @@ func (p positions) of(split string) position {
 
 // parseCommitted decodes what a reader reports as its position.
 func parseCommitted(b []byte) (h history, at position, err error) {
+	_, b = cutNumber(b)
 	if len(b) >= historyFixed && b[0] == historyVersion {
 		b = b[1:]
 		h.forgotten = int64(next(&b))

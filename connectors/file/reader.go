@@ -238,7 +238,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.rows.Reset()
 	r.originals.reset()
 	if b := r.takeQueued(); b != nil {
-		return r.report(b, r.history.prepend(r.position())), nil
+		return r.report(b, r.committable()), nil
 	}
 	for r.rows.Found() < r.readRows() && !r.originals.full() {
 		if r.rows.SingleLine && r.tryLines() {
@@ -264,7 +264,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 			break
 		}
 	}
-	next := r.history.prepend(r.position())
+	next := r.committable()
 	if r.rows.Found() == 0 && string(next) == string(r.reported) {
 		if r.ended() {
 			return nil, io.EOF
@@ -291,6 +291,15 @@ func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
 	r.result = connectors.Read{Batch: b, Errors: r.rows.Errors, Bytes: r.rows.Bytes, Next: next, AtEnd: r.end || r.in == nil,
 		Warning: r.folders.Warning(codec.Warning(r.rows.Decoder)), Record: r.parts.Columns(r.pos.Offset)}
 	return &r.result
+}
+
+// committable returns the position of the next row, with the split's number and history.
+func (r *reader) committable() []byte {
+	pos := r.history.prepend(r.position())
+	if len(pos) == 0 || !r.source.pattern && r.pos.Partition == 0 { // a source's only file gets 0 again
+		return pos
+	}
+	return prependNumber(r.pos.Partition, pos)
 }
 
 // position returns the encoded position of the next row.

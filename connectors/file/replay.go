@@ -23,11 +23,11 @@ func (s *source) Replay(_ context.Context, split connectors.Split, from, until [
 	if err != nil {
 		return nil, err
 	}
-	r := &replayReader{source: s, path: path, partition: split.Partition, ends: h.ends}
+	r := &replayReader{source: s, path: path, partition: s.numberOf(split), ends: h.ends}
 	if len(from) >= 8 {
 		r.index = next(&from)
 	}
-	if r.from, err = parsePosition(from); err != nil {
+	if _, r.from, err = parseCommitted(from); err != nil {
 		return nil, explain(path, err)
 	}
 	return r, nil

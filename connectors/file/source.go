@@ -66,18 +66,20 @@ type source struct {
 	renamed   map[string]string   // guarded by mu; by split, where its file is if not at its path
 	unopened  map[string]uint64   // guarded by mu; by split without a position, the inode that was listed
 	returned  map[string]identity // guarded by mu; by split without a position, what was read before it was forgotten; replaced, never changed
+	numbers   map[string]int32    // guarded by mu; by ID, of the splits that were listed last or have a position
 	// paused is guarded by mu, and holds the positions of the splits that the execution has closed. It is nil unless
 	// they share tasks.
 	paused positions
 
 	// These belong to the caller of Resume, Splits and Gone.
-	resumed      map[string][]byte // from Resume, by ID; nil after Splits
-	last         lastListing
-	summary      summary
-	missingSince map[string]time.Time
-	gone         []string
-	nextCount    time.Time // of the process's descriptors
-	warnedShort  bool
+	resumed        map[string][]byte // from Resume, by ID; nil after Splits
+	resumedNumbers map[string]int32  // see committedNumbers
+	last           lastListing
+	summary        summary
+	missingSince   map[string]time.Time
+	gone           []string
+	nextCount      time.Time // of the process's descriptors
+	warnedShort    bool
 
 	names      names
 	kept       keptFiles
@@ -134,7 +136,7 @@ func (s *source) takeResumed() {
 		}
 	}
 	committed := s.byPath(s.resumed)
-	s.resumed = nil
+	s.resumed, s.resumedNumbers = nil, committedNumbers(s.resumed)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.committed = committed
@@ -177,10 +179,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	if s.keepsFiles() {
 		s.kept.want(len(paths))
 	}
-	splits := make([]connectors.Split, len(paths))
-	for i, p := range paths {
-		splits[i] = connectors.Split{ID: s.names.idOf(p), Partition: int32(i)}
-	}
+	splits := s.numberSplits(paths)
 	s.last = lastListing{splits, dirs, folders, time.Now().Add(time.Duration(max(len(splits), len(s.committed))) * listingCost)}
 	return splits, nil
 }

@@ -40,7 +40,12 @@ func (r *findingReaders) add(source string, s connectors.Split, reader connector
 // newFinder returns a finder for the rows of an origin, or nil.
 func (r *findingReaders) newFinder(origin columnar.Origin) connector.Finder {
 	if tasks, ok := r.shared.Load(origin.Source()); ok {
-		return tasks.([]*sharedTask)[int(origin.Partition())%maxTasks].newFinder(origin.Partition())
+		for _, task := range tasks.([]*sharedTask) {
+			if finder := task.newFinder(origin.Partition()); finder != nil {
+				return finder
+			}
+		}
+		return nil
 	}
 	reader, _ := r.byOrigin.Load(origin)
 	if finding, ok := reader.(connector.FindingReader); ok {
