@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/contract/operator"
 )
 
 // Each release recorded more about the pipeline file than the one before. Where a record says nothing, an edit cannot be
@@ -27,6 +28,8 @@ func addLayoutHashes(ctx context.Context, p *Pipeline) error {
 			return err
 		case stored != nil:
 			version, layout = stored.Version, stored.Layout
+		case p.log.RecordsOnly && operator.CallStateOf(n.Op) != nil:
+			continue // without a hash the columns count as edited, so the choice of late calls looks at the state
 		case n.Op.Timing != nil && n.Op.Timing.FormerLayout != nil:
 			layout = *n.Op.Timing.FormerLayout
 		}
