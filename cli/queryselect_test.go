@@ -51,8 +51,9 @@ func TestSelectOfFiles(t *testing.T) {
 	}
 	query(t, sql("SELECT qty / 2 AS half FROM SALES LIMIT 1"), "").wantAnswer(t, "half;1", "note:", "qty / 2")
 	query(t, sql("SELECT sum(qty) / 3 AS part FROM SALES"), "--schema qty: int32").wantAnswer(t, "part;2", "note:", "sum(qty) / 3")
-	// Only the former rule for integers accepts this one.
-	query(t, sql("SELECT repeat('#', sum(qty) / 3) AS bar FROM SALES"), "").wantAnswer(t, "bar;##", "note:", "sum(qty) / 3")
+	// As in PostgreSQL, the quotient of a bigint's sum is a numeric. The message names the remedy.
+	query(t, sql("SELECT repeat('#', sum(qty) / 3) AS bar FROM SALES"), "").want(t, 2, "div(a, b)")
+	query(t, sql("SELECT repeat('#', div(sum(qty), 3)) AS bar FROM SALES"), "").wantAnswer(t, "bar;##")
 	query(t, "SELECT 1 AS n", "").wantAnswer(t, "n;1", "of 0 read")
 	log := file(t, "a.log", "Jan  5 10:00:00 web sshd[1]: hello\nJan  5 10:00:01 web sshd[1]: bye\n")
 	query(t, "SELECT HOST, count(*) FROM '"+log+"' GROUP BY 1", "").wantAnswer(t, "host,count;web,2")
