@@ -13,7 +13,7 @@ import (
 // maxBookmarks bounds the Reads that a finder can go back to: 16 million rows, if they are full.
 const maxBookmarks = 4096
 
-// bookmark is where a Read began, and the lines of its rows.
+// bookmark is where a Read began, and the offsets of its rows.
 type bookmark struct {
 	position    []byte
 	first, last int64
@@ -23,13 +23,13 @@ type bookmark struct {
 	reader      *reader // set only by bookmarkOf
 }
 
-// bookmarks lets finders in other goroutines turn a line number into a position.
+// bookmarks lets finders in other goroutines turn a row's offset into a position.
 type bookmarks struct {
 	mu          sync.Mutex
 	list        []bookmark // oldest first
 	count, file int64
 	in          *input // the file of the last bookmark
-	rotated     bool   // line numbers have started over at some time
+	rotated     bool   // the split has had several files, whose rows in state of v0.3.0 have only their lines as offsets
 }
 
 // bookmark notes the Read that is about to be returned. A pipe cannot be read again.
@@ -50,7 +50,7 @@ func (r *reader) bookmark() {
 	}
 	b.in = r.in
 	b.list = append(b.list, bookmark{bytes.Clone(r.before), offsets[0], offsets[len(offsets)-1], b.count, b.file, compressed, nil})
-	b.rotated = b.rotated || b.file > 0 || len(r.history.ends) > 0 || r.history.forgotten > 0
+	b.rotated = b.rotated || b.file > 0 || r.history.files() > 0
 }
 
 // find returns the bookmark of the only Read that can have returned a row at the line.
@@ -98,7 +98,7 @@ func (s *source) bookmarkOf(split connectors.Split, line int64, recent bool) (bo
 		}
 	}
 	h, at, err := parseCommitted(paused)
-	return bookmark{position: position{file: at.file}.bytes()}, err == nil && len(h.ends) == 0 && h.forgotten == 0 && line <= at.lines()
+	return bookmark{position: position{file: at.file}.bytes()}, err == nil && h.files() == 0 && line <= at.lines()
 }
 
 func (b *bookmarks) hasRotated() bool {

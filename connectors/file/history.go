@@ -11,17 +11,21 @@ import (
 //
 // A history that is not empty precedes the split's position:
 //
-//	version  forgotten  count  ends
-//	1 byte   8          8      81 bytes each: a position without digest and past
+//	version  unlisted  forgotten  count  ends
+//	1 byte   8         8          8      81 bytes each: a position without digest and past
+//
+// Up to v0.3.0 it had version 4, which lacks unlisted.
 type history struct {
 	ends      []position // where each file was left, oldest first
-	forgotten int64      // lines of files that are no longer listed
+	unlisted  int64      // the files before those
+	forgotten int64      // the lines of the unlisted files
 }
 
 const (
-	historyVersion = 4
-	historyFixed   = 1 + 2*8
-	endBytes       = positionFixed + identityBytes
+	historyVersion   = 8
+	uncountedVersion = 4
+	historyFixed     = 1 + 3*8
+	endBytes         = positionFixed + identityBytes
 )
 
 // Every epoch commits the history, so it lists only as many files as log rotation keeps, plus
@@ -39,17 +43,27 @@ func (h *history) add(end position, kept int) {
 	end.past, end.digest = nil, digest{}
 	h.ends = append(h.ends, end)
 	for len(h.ends) > min(kept+spareHistory, maxHistory) {
-		h.forgotten += h.ends[0].lines()
+		h.forget(h.ends[0])
 		h.ends = h.ends[1:]
 	}
 }
 
+// forget counts a file that was read up to end, and is not listed.
+func (h *history) forget(end position) {
+	h.unlisted++
+	h.forgotten += end.lines()
+}
+
+// files returns how many files the split has left behind.
+func (h history) files() int64 { return h.unlisted + int64(len(h.ends)) }
+
 // prepend returns an encoded position with the history in front.
 func (h history) prepend(pos []byte) []byte {
-	if len(h.ends) == 0 && h.forgotten == 0 {
+	if h.files() == 0 {
 		return pos
 	}
 	b := append(make([]byte, 0, historyFixed+len(h.ends)*endBytes+len(pos)), historyVersion)
+	b = binary.BigEndian.AppendUint64(b, uint64(h.unlisted))
 	b = binary.BigEndian.AppendUint64(b, uint64(h.forgotten))
 	b = binary.BigEndian.AppendUint64(b, uint64(len(h.ends)))
 	for _, end := range h.ends {
@@ -69,9 +83,15 @@ func (p positions) of(split string) position {
 // parseCommitted decodes what a reader reports as its position.
 func parseCommitted(b []byte) (h history, at position, err error) {
 	_, b = cutNumber(b)
-	if len(b) >= historyFixed && b[0] == historyVersion {
+	counted := len(b) >= historyFixed && b[0] == historyVersion
+	if counted || len(b) >= historyFixed-8 && b[0] == uncountedVersion {
 		b = b[1:]
-		h.forgotten = int64(next(&b))
+		if counted {
+			h.unlisted = int64(next(&b))
+		}
+		if h.forgotten = int64(next(&b)); h.forgotten > 0 {
+			h.unlisted = max(h.unlisted, 1)
+		}
 		count := next(&b)
 		if count > uint64(len(b)/endBytes) {
 			return h, at, fmt.Errorf("position lists %d earlier files in %d bytes", count, len(b))

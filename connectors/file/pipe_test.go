@@ -115,3 +115,14 @@ func TestPipeWithoutWriter(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOffsetsRiseFromPipeToPipe(t *testing.T) {
+	r := newRuns(t, "p")
+	path := makePipe(t, r.dir, "p")
+	for _, want := range []string{"a@0:1", "b@1:1", "c@2:1"} {
+		wrote := make(chan error, 1)
+		go func() { wrote <- os.WriteFile(path, []byte(want[:1]+"\n"), 0) }()
+		r.wantPlaced(false, want)
+		r.must(<-wrote)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textrows"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -42,6 +43,7 @@ type reader struct {
 	moved    time.Time // when another file was found at the path
 
 	pos      columnar.Positions
+	offsets  []int64 // for pos, in a file that is not the split's first
 	result   connectors.Read
 	reported []byte // the last position returned
 	before   []byte // the position at which the current Read began
@@ -149,6 +151,9 @@ func (r *reader) lost(id identity) {
 func (r *reader) startPipe(info fs.FileInfo, at position) error {
 	p := r.source.openedPipe(r.path)
 	if at.file.inode != p.id {
+		if !at.isStart() {
+			r.history.unlisted++ // its lines are not counted, since a pipe has no replay that would miss them
+		}
 		at = position{file: identity{inode: p.id}}
 	}
 	return r.begin(&input{content: p, path: r.path, info: info}, at)
@@ -162,7 +167,7 @@ func (r *reader) startByName(at position) error {
 	}
 	if at.offset > 0 && !readFull(in, make([]byte, 1), at.offset-1) {
 		r.lost(at.file)
-		r.history.forgotten += at.lines()
+		r.history.forget(at)
 		at = position{}
 	}
 	return r.begin(in, at)
@@ -281,7 +286,7 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 
 // report returns the result of a Read that ends at the position next.
 func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
-	r.pos.Offset = r.rows.Lines
+	r.pos.Offset = r.rowOffsets()
 	r.reported = append(r.reported[:0], next...)
 	r.bookmark()
 	r.before = append(r.before[:0], next...)
@@ -289,8 +294,21 @@ func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
 	b = r.folders.Complete(b)
 	b.Pos = &r.pos
 	r.result = connectors.Read{Batch: b, Errors: r.rows.Errors, Bytes: r.rows.Bytes, Next: next, AtEnd: r.end || r.in == nil,
-		Warning: r.folders.Warning(codec.Warning(r.rows.Decoder)), Record: r.parts.Columns(r.pos.Offset)}
+		Warning: r.folders.Warning(codec.Warning(r.rows.Decoder)), Record: r.parts.Columns(r.rows.Lines)}
 	return &r.result
+}
+
+// rowOffsets returns the offsets of the current Read's rows, which are above those of the split's earlier files.
+func (r *reader) rowOffsets() []int64 {
+	earlier := r.history.files()
+	if earlier == 0 {
+		return r.rows.Lines
+	}
+	r.offsets = r.offsets[:0]
+	for _, line := range r.rows.Lines {
+		r.offsets = append(r.offsets, fileline.Offset(earlier, line))
+	}
+	return r.offsets
 }
 
 // committable returns the position of the next row, with the split's number and history.

@@ -23,7 +23,7 @@ func (s *source) Replay(_ context.Context, split connectors.Split, from, until [
 	if err != nil {
 		return nil, err
 	}
-	r := &replayReader{source: s, path: path, partition: s.numberOf(split), ends: h.ends}
+	r := &replayReader{source: s, path: path, partition: s.numberOf(split), ends: h.ends, unlisted: h.unlisted}
 	if len(from) >= 8 {
 		r.index = next(&from)
 	}
@@ -129,6 +129,7 @@ type replayReader struct {
 	path      string // names the split
 	partition int32
 	ends      []position
+	unlisted  int64 // the split's files before ends
 
 	index uint64   // in ends
 	from  position // where to start in that file
@@ -185,6 +186,7 @@ func (r *replayReader) enter(end position) error {
 	alone := &source{sourceOptions: r.source.sourceOptions, logger: r.source.logger}
 	alone.follow = false
 	r.file = &reader{source: alone, path: r.path, parts: lake.NewParts(r.source.record, r.path), textReader: textReader{in: in}, maxRows: batchRows}
+	r.file.history.unlisted = r.unlisted + int64(r.index)
 	r.file.pos = columnar.Positions{Source: alone.name, Split: r.path, Partition: r.partition}
 	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.byName && head != end.file.head {
 		return errRotated

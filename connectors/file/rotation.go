@@ -34,7 +34,8 @@ func (r *reader) advance(cut bool) (bool, error) {
 	if r.in == nil {
 		return r.choose(func(files *folder) (bool, error) { return r.enterNext(files, "", r.at.file) })
 	}
-	if !cut && (os.SameFile(info, r.in.info) || r.source.follow && !r.graceElapsed(info)) {
+	waits := r.source.follow && !r.finding // a finder goes only where the split's reader has been
+	if !cut && (os.SameFile(info, r.in.info) || waits && !r.graceElapsed(info)) {
 		return false, nil
 	}
 	return r.choose(func(files *folder) (bool, error) { return r.leave(files, cut) })

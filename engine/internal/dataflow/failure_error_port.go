@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -136,7 +137,7 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 	s.spans.Failed(node, b.Traces.At(row))
 	failure := redrive.Failure{Node: node, Cause: cause}
 	if b.Pos != nil && b.Pos.From == nil {
-		failure.Place = redrive.Place{Split: b.Pos.Split, Offset: b.Pos.Offset[row]}
+		failure.Place = redrive.Place{Split: b.Pos.Split, Offset: fileline.Line(b.Pos.Offset[row])}
 	}
 	s.rebuild.Add(failure)
 	healthy, redriven := s.err == nil, s.entryOf(b.Pos, row)
@@ -389,14 +390,14 @@ func (r *errorRows) origin(p *columnar.Positions, row int32) {
 	}
 	r.cols[2].AppendString(p.Source)
 	r.cols[3].AppendString(p.Split)
-	r.cols[4].AppendInt64(p.Offset[row])
+	r.cols[4].AppendInt64(fileline.Line(p.Offset[row]))
 }
 
 func origin(b *columnar.Batch, row int32) string {
 	if b.Pos == nil || b.Pos.From != nil {
 		return ""
 	}
-	return b.Pos.Split + ":" + strconv.FormatInt(b.Pos.Offset[row], 10)
+	return b.Pos.Split + ":" + strconv.FormatInt(fileline.Line(b.Pos.Offset[row]), 10)
 }
 
 func appendOrNull(c *columnar.Buffer, v []byte) {

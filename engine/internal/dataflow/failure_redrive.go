@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -244,7 +245,7 @@ func (s *failureSink) entryOf(p *columnar.Positions, i int32) *redrive.Entry {
 		return s.entering
 	}
 	if all := s.entered.byPosition.Load(); all != nil {
-		return (*all)[entryPosition{p.Source, p.Split, p.Offset[i]}]
+		return (*all)[entryPosition{p.Source, p.Split, fileline.Line(p.Offset[i])}]
 	}
 	return nil
 }

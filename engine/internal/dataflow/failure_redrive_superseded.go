@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -107,7 +108,7 @@ func (k *tableKeys) each(rd *connectors.Read, do func(key []byte, offset int64))
 	}
 	k.encoder.Encode(b, k.columns, 1, &k.keys)
 	for i := range b.Selected() {
-		do(k.keys.Key(i), b.Pos.Offset[i])
+		do(k.keys.Key(i), fileline.Line(b.Pos.Offset[i]))
 	}
 	return nil
 }

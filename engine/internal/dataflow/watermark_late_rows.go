@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/internal/text/shell"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -209,7 +210,7 @@ func (l *lateRows) loss() monitor.Lost {
 func (l *lateRows) explain() string {
 	m := l.worst
 	dated := time.UnixMicro(m.time).UTC().Format(time.RFC3339Nano)
-	cause := fmt.Sprintf("row %s:%d, dated %s, moved the watermark", m.split, m.offset, dated)
+	cause := fmt.Sprintf("row %s:%d, dated %s, moved the watermark", m.split, fileline.Line(m.offset), dated)
 	if m.split == "" {
 		cause = "a row of an earlier run, or the time that the source was idle, moved event time to " + dated
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/recent"
 	"github.com/millrace/millrace/internal/contract/connector"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -170,7 +171,7 @@ func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read Ori
 		row.Source = p.Source
 		row.Split = p.Split
 		row.Partition = p.Partition
-		row.Offset = p.Offset[i]
+		row.Offset = fileline.Line(p.Offset[i])
 		record, cut := l.render.Bytes(read.Original(p, i), ErrorPartBytes)
 		row.Record, row.Truncated = record, row.Truncated || cut
 	}

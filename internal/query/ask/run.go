@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/contract/diagnosis"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/internal/query/infer"
 	"github.com/millrace/millrace/internal/query/question"
 	"github.com/millrace/millrace/operators/columnar"
@@ -253,7 +254,7 @@ func (r *run) takeUnsorted(b *columnar.Batch) error {
 	if !errors.Is(err, errEnough) || b.Pos == nil || b.Pos.From != nil {
 		return err
 	}
-	r.last = &position{b.Pos.Split, b.Pos.Offset[slices.Collect(b.Selected())[skip+left-1]]}
+	r.last = &position{b.Pos.Split, fileline.Line(b.Pos.Offset[slices.Collect(b.Selected())[skip+left-1]])}
 	return nil
 }
 

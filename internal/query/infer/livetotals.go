@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -35,7 +36,7 @@ func (t *LiveTotals) Select(b *columnar.Batch, sel []int32) []int32 {
 	f := &t.finder
 	f.sheet = t.sheets[b.Pos.Split]
 	for row := range b.Selected() {
-		if f.sheet == nil || b.Pos.Offset[row] <= f.line { // the file is new, or was emptied
+		if f.sheet == nil || fileline.Line(b.Pos.Offset[row]) <= f.line { // the file is new, or was emptied
 			f.sheet = newSheet(b.Pos.Split, len(f.summed))
 			t.sheets[b.Pos.Split] = f.sheet
 		}

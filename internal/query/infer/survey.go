@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -159,7 +160,7 @@ func (v *Survey) add(b *columnar.Batch) {
 	cells := make([][]byte, 0, len(v.cells))
 	for row := range b.Rows {
 		if b.Pos != nil {
-			v.place.line = b.Pos.Offset[row]
+			v.place.line = fileline.Line(b.Pos.Offset[row])
 		}
 		if v.cells == nil {
 			v.addRow(textAt(b.Cols[0], row))

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/internal/query/notation"
 	"github.com/millrace/millrace/internal/text/jsonscan"
 	"github.com/millrace/millrace/internal/text/scalar"
@@ -122,7 +123,7 @@ func (t *totalsFinder) add(file string, b *columnar.Batch) {
 func (t *totalsFinder) addRow(b *columnar.Batch, row int) {
 	t.rows++
 	t.scanned++
-	t.line = b.Pos.Offset[row]
+	t.line = fileline.Line(b.Pos.Offset[row])
 	for i := range t.last {
 		t.last[i] = t.numberAt(b, i, row)
 	}
