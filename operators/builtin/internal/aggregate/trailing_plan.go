@@ -122,8 +122,10 @@ func trailingKeeps(w window.Trailing, expire int64) string {
 	switch {
 	case w.Unlimited:
 		text += ", and the running totals of each key"
+	case w.Rows:
+		text += fmt.Sprintf(", and what the functions need of the last %d rows of each key", w.Size)
 	case !w.OnlyNext():
-		text += fmt.Sprintf(", and what the functions need of the %s of each key", w)
+		text += ", and what the functions need of the last " + spec.DurationText(verb.Duration(w.Size)) + " of each key"
 	}
 	if expire > 0 {
 		text += " until it has been idle for " + spec.DurationText(verb.Duration(expire))
