@@ -3,6 +3,7 @@ package typed
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/internal/contract/hints"
@@ -58,7 +59,7 @@ func readRight(r *verb.Reader, schema *columnar.Schema, left verb.Key) keyed.Inp
 			e.Hint = "name its key in right_by"
 		}
 	} else if !failed && !slices.EqualFunc(left.Columns, by.Columns, sameType) {
-		r.Errorf(r.Get(field).Pos, "type-mismatch", "the left input has the key {%s}, and the right one {%s}", left, by).Hint =
+		r.Errorf(r.Get(field).Pos, "type-mismatch", "the left input has the key {%s}, and the right one {%s}", keyText(left), keyText(by)).Hint =
 			"give both the same types in the same order; a key can be computed, as in right_by: {key: string(id)}"
 	}
 	return keyed.Input{Name: inputNames[1], Schema: r.Schema, By: by}
@@ -80,4 +81,13 @@ func matchInput[In any](row *bind.Row[In], in *keyed.Input) (*bind.Match[In], er
 		}
 	}
 	return match, nil
+}
+
+// keyText lists a key's columns with their types.
+func keyText(k verb.Key) string {
+	var columns []string
+	for _, c := range k.Layout() {
+		columns = append(columns, c.String())
+	}
+	return strings.Join(columns, ", ")
 }
