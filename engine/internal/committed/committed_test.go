@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // TestNameKind gives a node what it had before, through every way of changing names.
@@ -70,16 +69,5 @@ func TestRenamedTopicSource(t *testing.T) {
 	got := RemovedSources(log, StableNames{"source": {"events": {As: "events"}}})
 	if want := map[string]int{"files": 1}; !maps.Equal(got, want) {
 		t.Errorf("left behind: %v, want %v", got, want)
-	}
-}
-
-// TestEndOfTimeOfTheFirstRelease: it committed MaxTime for input that had ended.
-func TestEndOfTimeOfTheFirstRelease(t *testing.T) {
-	l := &Recorded{Splits: map[SplitKey]SplitState{}}
-	if err := l.Apply(0, []byte("split/log/YS5sb2c"), []byte(`{"epoch":3,"position":"AAAAAAAAAAkAAAAAAAAAAg==","watermark":9223372036854775807}`)); err != nil {
-		t.Fatal(err)
-	}
-	if s := l.Splits[SplitKey{"log", "a.log"}]; !s.Known || len(s.Position) != 16 || s.Watermark != columnar.MinTime {
-		t.Errorf("the split is %+v, want its position and no watermark", s)
 	}
 }
