@@ -120,6 +120,7 @@ func TestNoRouteShowsWhatAUserMayNotSee(t *testing.T) {
 	f.Get("/v1/openapi.json", &doc)
 	left := maps.Clone(walked)
 	for path, methods := range doc.Paths {
+		f.joinNewGroups()
 		delete(methods, "parameters")
 		for method := range methods {
 			method = strings.ToUpper(method)
@@ -142,6 +143,7 @@ func TestNoRouteShowsWhatAUserMayNotSee(t *testing.T) {
 	}
 
 	// The names are there to be found, and anna sees her own.
+	f.joinNewGroups()
 	for _, path := range []string{"/v1/groups/billing", "/v1/groups/modern", "/v1/groups/sharing", "/v1/groups/idle", "/v1/users", "/v1/acls", "/v1/events", "/v1/query/names", "/v1/pipelines/described-here/tables/totals"} {
 		if hiddenWordIn(answerOf(f.Server, "GET", path, ""), "") == "" {
 			t.Errorf("%s has nothing to hide", path)
@@ -177,13 +179,7 @@ func (f fixture) addPrivateThings() {
 	f.t.Cleanup(func() { classic.Close(ctx) })
 	_, err := classic.Join(ctx)
 	f.must(err)
-	modern, err := (&kmsg.ConsumerGroupHeartbeatRequest{Group: "modern", MemberID: "m", RebalanceTimeoutMillis: 60_000,
-		SubscribedTopicNames: both, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}).RequestWith(ctx, f.Cluster)
-	f.must(err)
-	f.must(kerr.ErrorForCode(modern.ErrorCode))
-	sharing, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: "sharing", MemberID: "m", SubscribedTopicNames: both}).RequestWith(ctx, f.Cluster)
-	f.must(err)
-	f.must(kerr.ErrorForCode(sharing.ErrorCode))
+	f.joinNewGroups()
 
 	names := []string{"private-here", "guessed-here", "described-here", "guessed-elsewhere", "described-elsewhere"}
 	for _, name := range names {
@@ -201,6 +197,19 @@ func (f fixture) addPrivateThings() {
 			return f.Do("GET", "/v1/pipelines/"+name, nil, &p) == 200 && strings.Contains(fmt.Sprint(p.Delays), "private-pay")
 		})
 	}
+}
+
+// joinNewGroups gives a consumer group and a share group a member. The members send no heartbeats, so they must join
+// again before their sessions end.
+func (f fixture) joinNewGroups() {
+	ctx, both := f.t.Context(), []string{"orders", "private-pay"}
+	modern, err := (&kmsg.ConsumerGroupHeartbeatRequest{Group: "modern", MemberID: "m", RebalanceTimeoutMillis: 60_000,
+		SubscribedTopicNames: both, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}).RequestWith(ctx, f.Cluster)
+	f.must(err)
+	f.must(kerr.ErrorForCode(modern.ErrorCode))
+	sharing, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: "sharing", MemberID: "m", SubscribedTopicNames: both}).RequestWith(ctx, f.Cluster)
+	f.must(err)
+	f.must(kerr.ErrorForCode(sharing.ErrorCode))
 }
 
 // fillPath returns a route's path with each combination of walkedValues.
