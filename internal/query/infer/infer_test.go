@@ -196,7 +196,7 @@ func TestRowsBeyondTheSampleCorrectTheGuess(t *testing.T) {
 	smallSample(t)
 	row := "1,2,3," + strings.Repeat("x", 4000) + "\n"
 	s, err := guessText(t, "late.csv", "a,b,c,d\n"+strings.Repeat(row, 2*SampleBytes/len(row))+"1.5,,x,Köln\n")
-	expect(t, s, err, "a: float64 b: int64|null c: string", "")
+	expect(t, s, err, "a: float64 b: int64|null c: string", `c is read as text because of "x"`)
 	if s.Failed > 0 || !s.Whole {
 		t.Errorf("%d rows fail, whole: %v", s.Failed, s.Whole)
 	}
