@@ -53,8 +53,45 @@ func (f *folder) rotations(path string, is func(base, name string) (string, bool
 			found = append(found, sibling{other, info})
 		}
 	}
-	slices.SortStableFunc(found, func(a, b sibling) int { return older(filepath.Base(path), a, b) })
+	base := filepath.Base(path)
+	slices.SortStableFunc(found, func(a, b sibling) int { return older(base, a, b) })
+	if countersRise(base, found) {
+		slices.Reverse(found) // for equal times
+		slices.SortStableFunc(found, func(a, b sibling) int { return a.info.ModTime().Compare(b.info.ModTime()) })
+	}
 	return found
+}
+
+// countersRise reports whether rotation gives each file the next number, instead of shifting the numbers as logrotate
+// does. The files are sorted by older.
+func countersRise(base string, files []sibling) bool {
+	files = slices.DeleteFunc(slices.Clone(files), func(s sibling) bool {
+		added, _ := laterNameOf(base, filepath.Base(s.path))
+		return !counted(added)
+	})
+	if len(files) == 0 {
+		return false
+	}
+	high, low := files[0], files[len(files)-1]
+	switch {
+	case older(base, high, low) == 0 || !low.info.ModTime().Before(high.info.ModTime()):
+		return false
+	case isCompressedName(low.path):
+		return true
+	case isCompressedName(high.path):
+		return false // it may have the time of its compression
+	}
+	return birthTimeAt(low.path) <= birthTimeAt(high.path) // or a writer has kept the older file open
+}
+
+// birthTimeAt returns when the file at path was created, or 0 if that is unknown.
+func birthTimeAt(path string) int64 {
+	in, err := openInput(path)
+	if err != nil {
+		return 0
+	}
+	defer in.Close()
+	return in.birthTime
 }
 
 // rotatedNames returns the sorted names of those files.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -149,7 +150,7 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		if !files.seen[path].filled || path == r.path && files.isRestored(path, from) {
 			continue
 		}
-		if path != r.path && r.source.hasOwnSplit(path) {
+		if path != r.path && (r.source.hasOwnSplit(path) || r.hasLeft(files, path)) {
 			continue
 		}
 		if holder, ok := holders[path]; ok && holder != r.path {
@@ -161,4 +162,9 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		return true, r.switchTo(files, path, past)
 	}
 	return false, files.check(r.path)
+}
+
+// hasLeft reports whether the split has read the file at path before, whatever its name and time suggest.
+func (r *reader) hasLeft(files *folder, path string) bool {
+	return slices.ContainsFunc(r.history.ends, func(end position) bool { return untouched(path, end.file) && files.holds(path, end.file) })
 }

@@ -1,0 +1,92 @@
+package file
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+)
+
+// writeAt appends a line, and dates the file to a minute of a day in the past.
+func (r *runs) writeAt(minute int, name, line string) {
+	r.t.Helper()
+	r.write(name, line)
+	r.date(minute, name)
+}
+
+func (r *runs) date(minute int, name string) {
+	r.t.Helper()
+	at := time.Date(2020, 1, 1, 0, minute, 0, 0, time.UTC)
+	r.must(os.Chtimes(r.file(name), at, at))
+}
+
+func (r *runs) wantRun(want string) {
+	r.t.Helper()
+	if got := r.run(); got != want {
+		r.t.Fatalf("read %q, want %q", got, want)
+	}
+}
+
+// Every lower number counted as newer, so old files were read again, and new ones were missed.
+func TestRotationToRisingNumbers(t *testing.T) {
+	for _, compressed := range []bool{false, true} {
+		r := newRuns(t, "app.log")
+		rotate := func(number int) {
+			name := fmt.Sprint("app.log.", number)
+			if r.rename("app.log", name); compressed {
+				r.compress(name)
+			}
+		}
+		r.writeAt(0, "app.log", "before the pipeline")
+		rotate(7)
+		r.writeAt(1, "app.log", "a")
+		r.wantRun("a")
+		rotate(8)
+		r.writeAt(2, "app.log", "b")
+		r.wantRun("b")
+		for i, line := range []string{"c", "d", "e"} {
+			rotate(9 + i)
+			r.writeAt(3+i, "app.log", line)
+		}
+		r.wantRun("c d e")
+		r.wantPlaced(true, "a@0:1 b@1:1 c@2:1 d@3:1 e@4:1")
+	}
+}
+
+func TestRotationToRisingNumbersWithEqualTimes(t *testing.T) {
+	r := newRuns(t, "app.log")
+	for i, line := range []string{"a", "b", "c"} {
+		r.writeAt(0, "app.log", line)
+		r.wantRun(line)
+		r.rename("app.log", fmt.Sprint("app.log.", i+1))
+	}
+}
+
+func TestShiftedFileWithTheTimeOfItsCompression(t *testing.T) {
+	r := newRuns(t, "app.log")
+	r.writeAt(0, "app.log", "a")
+	r.wantRun("a")
+	r.rename("app.log", "app.log.2")
+	r.writeAt(1, "app.log.1", "b")
+	r.compress("app.log.2")
+	r.date(2, "app.log.2.gz")
+	r.writeAt(3, "app.log", "c")
+	r.wantRun("b c")
+}
+
+func TestShiftedFileWithLateRows(t *testing.T) {
+	r := newRuns(t, "app.log")
+	r.writeAt(0, "app.log", "a")
+	r.wantRun("a")
+	r.rename("app.log", "app.log.2")
+	if birthTimeAt(r.file("app.log.2")) == 0 {
+		t.Skip("the file system has no creation times")
+	}
+	for r.write("app.log.1"); birthTimeAt(r.file("app.log.1")) == birthTimeAt(r.file("app.log.2")); r.write("app.log.1") {
+		r.must(os.Remove(r.file("app.log.1"))) // until the clock has ticked
+	}
+	r.writeAt(1, "app.log.1", "c")
+	r.writeAt(2, "app.log.2", "b")
+	r.writeAt(3, "app.log", "d")
+	r.wantRun("b c d")
+}
