@@ -51,7 +51,7 @@ func committedNumbers(committed map[string][]byte) map[string]int32 {
 //
 // A new split gets the least free number above those of the forgotten splits, and of all splits whose names precede
 // its own. That is usually the highest number so far. But a run can end after it has committed only the later files of
-// a listing, and the earlier ones then get the numbers that were left for them.
+// a listing, and the earlier ones then get the numbers that were left for them. Rotated files precede their log.
 func (s *source) numberSplits(paths []string) []connectors.Split {
 	numbers, taken := maps.Collect(maps.All(s.resumedNumbers)), map[int32]bool{}
 	ids := slices.Collect(maps.Keys(numbers))
@@ -80,6 +80,9 @@ func (s *source) numberSplits(paths []string) []connectors.Split {
 		if numbers[id] == noNumber {
 			give(id)
 		}
+	}
+	if len(ids) > len(numbers) { // some are new
+		s.putRotatedFirst(ids)
 	}
 	for _, id := range ids {
 		if number, known := numbers[id]; known {

@@ -3,6 +3,7 @@ package file
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 )
@@ -89,4 +90,72 @@ func TestShiftedFileWithLateRows(t *testing.T) {
 	r.writeAt(2, "app.log.2", "b")
 	r.writeAt(3, "app.log", "d")
 	r.wantRun("b c d")
+}
+
+func TestRotatedFilesRankBelowTheirLog(t *testing.T) {
+	for _, oldestFirst := range []string{
+		"app.log.10.gz app.log.2 app.log.1 app.log",
+		"app.log.1.gz app.log.2 app.log.10 app.log",
+		"app.log-20260101.gz app.log-20260102 app.log",
+		"app.log.1 app.log.2", // parts, for all that is known
+		"app.log app.log2 app.log3",
+	} {
+		r, want := newRuns(t, "app.log*"), map[string]int32{}
+		for i, name := range strings.Fields(oldestFirst) {
+			plain, compressed := strings.CutSuffix(name, ".gz")
+			if r.writeAt(i, plain, name); compressed {
+				r.compress(plain)
+			}
+			want[r.file(name)] = int32(i)
+		}
+		for range 2 {
+			s := r.source(false)
+			splits, err := s.Splits(t.Context())
+			r.must(err)
+			r.must(s.Close())
+			got := map[string]int32{}
+			for _, split := range splits {
+				got[split.ID] = split.Partition
+			}
+			if fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Errorf("the numbers are %v, want %v", got, want)
+			}
+			r.run()
+		}
+	}
+}
+
+// A file that came and went between two runs became a split with a higher number than the log's.
+func TestLogReadsItsRotatedFilesInAPattern(t *testing.T) {
+	for _, names := range [][2]string{{"app.log.2", "app.log.1"}, {"app.log.1", "app.log.2"}, {"app-20260101.log", "app-20260102.log"}} {
+		for _, compressed := range []bool{false, true} {
+			r := newRuns(t, "app*")
+			r.writeAt(0, "app.log", "a")
+			r.wantRun("a")
+			r.rename("app.log", names[0])
+			if r.writeAt(1, names[1], "b"); compressed {
+				r.compress(names[0])
+				r.compress(names[1])
+			}
+			r.writeAt(2, "app.log", "c")
+			r.wantRun("b c")
+			r.wantRun("")
+			if len(r.committed) != 1 {
+				t.Errorf("%v: %d splits, want 1", names, len(r.committed))
+			}
+			r.wantPlaced(true, "a@0:1 b@1:1 c@2:1")
+		}
+	}
+}
+
+func TestSimilarNameStaysAnotherLog(t *testing.T) {
+	r := newRuns(t, "app*")
+	r.writeAt(0, "app.log", "a")
+	r.wantRun("a")
+	r.rename("app.log", "app.log-20260101")
+	r.writeAt(1, "app2.log", "other")
+	r.writeAt(2, "app.log", "b")
+	r.wantRun("b other")
+	r.write("app2.log", "more")
+	r.wantRun("more")
 }

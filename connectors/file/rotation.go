@@ -150,7 +150,10 @@ func (r *reader) enterNext(files *folder, from string, id identity) (bool, error
 		if !files.seen[path].filled || path == r.path && files.isRestored(path, from) {
 			continue
 		}
-		if path != r.path && (r.source.hasOwnSplit(path) || r.hasLeft(files, path)) {
+		if path != r.path && r.hasLeft(files, path) {
+			continue
+		}
+		if path != r.path && r.source.hasOwnSplit(path) && (holders[path] != r.path || files.isAmong(r.path, path, past)) {
 			continue
 		}
 		if holder, ok := holders[path]; ok && holder != r.path {

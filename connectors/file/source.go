@@ -322,6 +322,7 @@ func (s *source) holdersOf(matches []match, folders func(string) *folder) map[st
 			holders[path] = split
 		}
 	}
+	var rotated []rotatedSplit
 	for _, split := range slices.Compact(splits) {
 		at, files := committed.of(split), folders(split)
 		if c, open := claims[split]; open {
@@ -336,11 +337,19 @@ func (s *source) holdersOf(matches []match, folders func(string) *folder) map[st
 			hold(path, split, ok)
 			if ok && path != split {
 				s.foundAt(split, path)
+				rotated = append(rotated, rotatedSplit{split, path, at.file.mtime})
 			}
 		}
 		for _, id := range at.past {
 			path, ok := files.moved(split, id, false)
 			hold(path, split, ok)
+		}
+	}
+	for _, r := range rotated { // last, since a file that a split has begun stays with that split
+		if _, exists := findMatch(matches, r.split); exists && cmp.Or(holders[r.split], r.split) == r.split {
+			for _, path := range s.successors(r, matches, folders(r.split)) {
+				hold(path, r.split, true)
+			}
 		}
 	}
 	return holders
