@@ -54,7 +54,8 @@ func parseSummary(b []byte) (s summary, ok bool) {
 	b = b[1:]
 	s.files = int64(next(&b))
 	s.lines = int64(next(&b))
-	if s.nextNumber = number; number == noNumber {
+	s.nextNumber = number
+	if number == noNumber {
 		s.nextNumber = int32(s.files)
 	}
 	for len(b) > 0 {
