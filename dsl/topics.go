@@ -89,7 +89,6 @@ func excludeIgnoredTopics(part *Graph, parseWhole func() (*Graph, error)) error 
 }
 
 func (n *Node) selectTopics(topics topicname.Selection) {
-	//lint:ignore SA1019 Topic would override Origin.
 	n.Source.Origin = selectedTopics(topics)
 }
 

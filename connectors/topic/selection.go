@@ -83,7 +83,6 @@ func (s *source) list(topics []*client.Topic) error {
 					`add "!%s" to its topics, and read that topic with a second source`, other, tp, tp.Topic)
 			}
 			numbered[number], partitions = tp, append(partitions, tp)
-			//lint:ignore SA1019 Connectors that wrap this one may still read TopicID.
 			splits = append(splits, connectors.Split{ID: tp.String(), Partition: number, Incarnation: t.ID})
 		}
 	}

@@ -1,7 +1,5 @@
 package topic
 
-//lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
-
 import (
 	"context"
 	_ "embed"
