@@ -30,7 +30,9 @@ func (s *source) putRotatedFirst(ids []string) {
 			}
 		}
 	}
-	byName, folders, done := slices.Clone(ids), s.folders(), map[string]bool{}
+	byName := slices.Clone(ids)
+	folders := s.folders()
+	done := map[string]bool{}
 	for _, log := range logs {
 		if done[log] || logs[log] != "" {
 			continue
