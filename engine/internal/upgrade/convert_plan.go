@@ -94,7 +94,7 @@ func (c *conversion) reason() string {
 	if columns := c.columns(); len(columns) > 0 {
 		return "its state has no values for " + strings.Join(columns, ", ")
 	}
-	return "its columns were edited"
+	return "its columns have changed" // by an edit, or by a correction in a new release
 }
 
 // former returns the operator with the expressions that it had in the last epoch. It accepts a nil receiver.
@@ -355,7 +355,7 @@ func planReopening(p *plan.Plan, c *sinkChange) OperatorState {
 	} else if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
 		r.stale = deleteStale
 	}
-	reason := fmt.Sprintf("the columns of %s were edited; it gets the open windows again, and keeps the final ones as they are", c.table.Name)
+	reason := fmt.Sprintf("the columns of %s have changed; it gets the open windows again, and keeps the final ones as they are", c.table.Name)
 	return OperatorState{Operator: c.sink.Name, Sink: true, Fate: StateRefreshed, Reason: reason, refresh: r}
 }
 

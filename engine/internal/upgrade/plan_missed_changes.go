@@ -47,7 +47,7 @@ func whyChangesAreMissed(p past, all []OperatorState, n *dsl.Node) string {
 		case slices.Contains(s.rebuilds, table):
 			return table.Name + " is rebuilt"
 		case s.node == table && s.converted && s.conversion.edit.ChangesResults():
-			return "the columns of " + table.Name + " were edited"
+			return "the columns of " + table.Name + " have changed"
 		case slices.Contains(s.reloads, table) && plan.ReadsOnlyTables(table):
 			return table.Name + " is computed from its tables again"
 		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.stableName == p.last.Names.Of(table):

@@ -132,7 +132,7 @@ func (c *sinkChange) reason() string {
 	case c.was.Rows == committed.Refreshing:
 		return "its last refresh was interrupted"
 	case c.edited:
-		return fmt.Sprintf("the columns of %s were edited", c.table.Name)
+		return fmt.Sprintf("the columns of %s have changed", c.table.Name)
 	case c.was.Rows != c.now.Rows:
 		return fmt.Sprintf("the way from %s to it has changed", c.table.Name)
 	case c.unchecked:
