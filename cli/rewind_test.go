@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,6 +30,29 @@ func TestRewindWarnsOfAnAcceptedGap(t *testing.T) {
 	millrace(t, "", "topic", "trim", "orders", "--before", "1", "-b", addr).want(t, exitOK)
 	millrace(t, "", "pipeline", "rewind", path, "--to", "2020-01-31T12:00:00.125Z", "--accept-gap", "--dry-run", "-b", addr).
 		want(t, exitOK, "to 2020-01-31T12:00:00.125Z", "\nWarning: totals and other results can lack data")
+}
+
+// The preview said that rows are joined with a table, although the pipeline had no join.
+func TestRewindMentionsOnlyAJoinThatExists(t *testing.T) {
+	t.Parallel()
+	shops, orders := file(t, "shops.csv", "shop,city\n1,Bonn\n"), file(t, "orders.csv", "shop\n1\n")
+	for operator, joins := range map[string]bool{
+		"from: shops, aggregate: {by: [city], compute: {n: count()}}": false,
+		"from: {left: orders, right: shops}, join: {on: shop}":        true,
+	} {
+		data := t.TempDir()
+		path := file(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources:
+  shops: {file: %q, format: csv, schema: {shop: int64, city: string}, table: {key: [shop]}}
+  orders: {file: %q, format: csv, schema: {shop: int64}}
+operators: {result: {%s}}
+sinks: {out: {from: result, topic: out}, copy: {from: orders, topic: copy}}`, shops, orders, operator))
+		millrace(t, "", "run", path, "--data", data, "--listen", "none", "--admin-listen", "none").want(t, exitOK)
+		shown := millrace(t, "", "pipeline", "rewind", path, "--to", "earliest", "--data", data, "--dry-run")
+		if shown.want(t, exitOK, "keeps its position"); strings.Contains(shown.stdout, "joined") != joins {
+			t.Errorf("with %s:\n%s", operator, shown.stdout)
+		}
+	}
 }
 
 // From another working directory, a rewind said that an intact in.csv had lost its rows. It also spoke of windows

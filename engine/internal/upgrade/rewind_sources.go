@@ -125,7 +125,7 @@ func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 	n := s.node
 	s.effect.Replayed, s.effect.Effect = read.Rows, "it keeps its position"
-	if !n.History {
+	if !n.History && r.feedsJoin(n) {
 		s.effect.Effect += ", and rows are joined with the table as it is now"
 	}
 	if n.Source.ReplaysAhead && n.Source.Continuity != nil {
@@ -139,6 +139,16 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 		r.changed[n] = true
 		r.requireAcceptGap(newGap(fmt.Sprintf("source %s no longer has the table as it was, only a new snapshot", n.Name), columnar.MaxTime), "")
 	}
+}
+
+// feedsJoin reports whether the rows of a source reach an operator with several inputs.
+func (r *rewind) feedsJoin(source *dsl.Node) bool {
+	for n := range plan.DownstreamOf(r.plan.Graph, source) {
+		if len(n.Inputs) > 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // restart positions all splits of a source at their beginning.
