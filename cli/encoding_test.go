@@ -46,6 +46,14 @@ func TestQueryNamesTheEncoding(t *testing.T) {
 	}
 }
 
+// Japanese text in UTF-16 without a byte order mark was called binary data, with no word of the option.
+func TestQueryNamesTheEncodingForBinaryData(t *testing.T) {
+	t.Parallel()
+	path := file(t, "a.csv", encoded(t, "utf-16le", "名前,都市\n山田太郎,東京都渋谷区\n鈴木花子,大阪府大阪市\n"))
+	query(t, path, "--select 名前").want(t, 1, "binary data", "utf-16le", "--input-option encoding=NAME")
+	query(t, path, "--select 名前 --input-option encoding=utf-16le").wantAnswer(t, "名前;山田太郎;鈴木花子")
+}
+
 // A no-break space in another encoding makes a column text, so the query fails before it reads a row.
 func TestQueryNamesTheEncodingOfANumber(t *testing.T) {
 	t.Parallel()

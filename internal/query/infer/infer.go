@@ -222,6 +222,9 @@ func (s *Source) readSample(in *sample) error {
 	switch {
 	case len(head) == 0:
 		return errors.New("it is empty")
+	case in.isBinary() && in.topic == "" && s.encoding == "":
+		return &diagnosis.Advised{Kind: diagnosis.NotUTF8, Cause: errors.New("it is binary data, or text in an encoding such as utf-16le or utf-16be"),
+			Value: "NAME", Advice: "name its encoding at the source, as in encoding: NAME"}
 	case in.isBinary():
 		return errors.New("it is binary data, not text")
 	case in.isJSON():
