@@ -2,17 +2,22 @@ package engine
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
+	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 // The archives in cli/testdata/state have what the releases really wrote. These tests cover the forms that none of them
@@ -135,6 +140,55 @@ func TestAMigrationDoesNotHideATruncatedChangelog(t *testing.T) {
 			refuses(s.site, spreadFile, Options{Worker: "a", Dir: s.dir})
 		})
 	})
+}
+
+// The records of an aborted transaction take the offsets of the lost records too.
+func TestAnAbortedTransactionDoesNotHideATruncatedChangelog(t *testing.T) {
+	for _, format := range []int{0, committed.Format} {
+		t.Run(fmt.Sprint("format ", format), func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				s.stopAt11(Options{})
+				s.storeAsOldAndTruncated(1)
+				if format != 0 {
+					s.storeAs(format, func(map[string]any) {})
+				}
+				s.add(5)
+				drops := Options{State: &StatePolicy{Drop: []string{"t"}}}
+				s.crashAfterFillingTheChangelog(drops)
+				s.refused(totalsFile, Options{}, "the changelog has lost records")
+				s.resumes(drops, 5)
+			})
+		})
+	}
+}
+
+// crashAfterFillingTheChangelog ends a run before it commits its first records of the changelog.
+func (s *site) crashAfterFillingTheChangelog(o Options) {
+	s.t.Helper()
+	end := func() int64 {
+		changelog := client.TopicPartition{Topic: "p.changelog"}
+		ends, err := s.client.ListOffsets(s.t.Context(), client.HighWatermark, changelog)
+		s.must(err)
+		return ends[changelog]
+	}
+	before, caught, resumed := end(), make(chan struct{}), make(chan struct{})
+	catch := sync.OnceFunc(func() { close(caught) })
+	s.tune = func(o *Options) {
+		o.Cluster = spying{o.Cluster, func(req kmsg.Request) {
+			if _, ends := req.(*kmsg.EndTxnRequest); ends && end() > before {
+				catch()
+				<-resumed
+			}
+		}}
+	}
+	w := s.start(totalsFile, o)
+	s.tune = nil
+	testwait.Receive(s.t, "a commit of the changelog", caught)
+	p := s.client.NewTxnProducer(client.TxnOptions{TransactionalID: "p/0"})
+	s.must(errors.Join(p.Init(s.t.Context()), p.Close()))
+	w.membership.Load().group.halt()
+	close(resumed)
+	_ = w.stop() // its commit fails
 }
 
 func TestARecordOfTheFirstReleaseContinues(t *testing.T) {

@@ -106,10 +106,9 @@ func (l *Log) decode(ctx context.Context, stored Records) (*Recorded, error) {
 
 // WriteMigration writes what raises the pipeline to the present format, and returns the warnings for the user. The epoch
 // keeps its number, since no row is read or written. w must have just fenced shard 0, and the caller must commit it.
-// loss is what a preview has found missing in the changelog.
 //
 // The order of the records matters only without transactions: the pipeline has the new format once its epoch has.
-func (l *Log) WriteMigration(ctx context.Context, w Flusher, loss *ChangelogLoss) (warnings []string, err error) {
+func (l *Log) WriteMigration(ctx context.Context, w Flusher) (warnings []string, err error) {
 	offsets, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, true)
 	if err != nil {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
@@ -123,9 +122,6 @@ func (l *Log) WriteMigration(ctx context.Context, w Flusher, loss *ChangelogLoss
 	}
 	m, err := l.Raise(ctx, l.Preview(), l.plan, stored)
 	if err != nil {
-		return nil, err
-	}
-	if err := l.keepTruncation(m, loss); err != nil {
 		return nil, err
 	}
 	now := time.Now().UnixMilli()
@@ -147,30 +143,4 @@ func (l *Log) WriteMigration(ctx context.Context, w Flusher, loss *ChangelogLoss
 		}
 	}
 	return m.Warnings, nil
-}
-
-// keepTruncation moves the recorded end of each truncated partition by the offsets that the migration takes there.
-// Otherwise the migration's records would fill the gap, and the next take-over would restore an outdated state.
-func (l *Log) keepTruncation(m *Migration, loss *ChangelogLoss) (err error) {
-	if !loss.Truncated() {
-		return nil
-	}
-	taken := map[int32]int64{}
-	for _, r := range m.Changelog {
-		taken[r.Partition]++
-	}
-	ends := make([]int64, len(loss.Needs))
-	for partition, end := range loss.ends {
-		ends[partition] = end + taken[partition]
-		if taken[partition] > 0 && !l.atLeastOnce {
-			ends[partition]++ // the commit marker
-		}
-	}
-	var record Record
-	if err := json.Unmarshal(m.Records[EpochKey], &record); err != nil {
-		return fmt.Errorf("record %q of the splits topic: %w", EpochKey, err)
-	}
-	record.Changelog.Ends = highest(record.Changelog.Ends, ends)
-	m.Records[EpochKey], err = json.Marshal(record)
-	return err
 }

@@ -31,6 +31,8 @@ type Extent struct {
 	Renewed uint64 `json:"renewed,omitempty"`
 
 	At time.Time // a time at which no later epoch had committed yet
+
+	truncated map[int32]int64 // see truncation
 }
 
 // Start returns the log start offset that a partition had.
@@ -105,7 +107,7 @@ func (l *Log) ChangelogEnds(ctx context.Context, partitions []int32) ([]int64, e
 type ChangelogLoss struct {
 	Lost   []string // the missing ranges; empty if there are none
 	starts []int64  // the present log start offsets
-	// ends holds the recorded end offset of each partition that has lost its last records.
+	// ends holds the remaining end offset of each partition that has lost its last records.
 	ends map[int32]int64
 	// Needs is the offset that each partition's checkpoint must have reached to hold all that is lost.
 	Needs []int64
@@ -119,6 +121,31 @@ func (l *ChangelogLoss) Error() string {
 
 // Truncated reports whether a partition has lost its last records. No checkpoint covers such a loss.
 func (l *ChangelogLoss) Truncated() bool { return len(l.ends) > 0 }
+
+// truncation is the side record of a changelog that has lost its last records. Later records take the offsets of the
+// lost ones, even if their transaction aborts. So this record is committed first, and applies until the next epoch.
+type truncation struct {
+	Epoch uint64          `json:"epoch"`
+	Ends  map[int32]int64 `json:"ends"` // as in ChangelogLoss
+}
+
+const truncationKey = "truncation"
+
+// WriteTruncation records the partitions in which a scan has found the changelog truncated. The caller must commit that
+// before it writes to the changelog.
+func (l *Log) WriteTruncation(w Writer, s *RecoveryScan) error {
+	value := encodeSide(truncation{s.Recorded.Epoch.Epoch, s.Changelog.ends})
+	return w.Append(l.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(sidePrefix+truncationKey), value)
+}
+
+// extent returns the extent of the last epoch, with the truncation that has been recorded since.
+func (l *Recorded) extent(commitID string) Extent {
+	x := l.Epoch.extent(commitID)
+	if t := new(truncation); l.sideRecord(truncationKey, t) && t.Epoch == l.Epoch.Epoch {
+		x.truncated = t.Ends
+	}
+	return x
+}
 
 // findChangelogLoss compares the changelog's partitions with the extent that an epoch had. In a take-over, a shard checks
 // only its own state partitions.
@@ -145,9 +172,12 @@ func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Exte
 		if starts[tp] > had.Start(i) {
 			need, loss.Lost = starts[tp], append(loss.Lost, offsetRange(tp, had.Start(i), starts[tp]))
 		}
+		if end, wasTruncated := had.truncated[tp.Partition]; wasTruncated {
+			ends[tp] = min(ends[tp], end)
+		}
 		if i < len(had.Ends) && ends[tp] < had.Ends[i] {
 			need, loss.Lost = math.MaxInt64, append(loss.Lost, offsetRange(tp, ends[tp], had.Ends[i]))
-			loss.ends[tp.Partition] = had.Ends[i]
+			loss.ends[tp.Partition] = ends[tp]
 		}
 		loss.starts, loss.Needs = append(loss.starts, starts[tp]), append(loss.Needs, need)
 	}

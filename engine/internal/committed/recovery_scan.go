@@ -96,7 +96,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 		return nil, err
 	}
 	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {
-		s.Changelog, err = l.findChangelogLoss(ctx, s.Recorded.Layout, s.Recorded.Epoch.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), logrange.Partitions(changelog.Name, len(changelog.Partitions)), s.starts)
+		s.Changelog, err = l.findChangelogLoss(ctx, s.Recorded.Layout, s.Recorded.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), logrange.Partitions(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
 }

@@ -105,9 +105,12 @@ func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l 
 }
 
 // CommitMigration raises the pipeline to the present format, in one transaction. The shard must have just been fenced.
-// loss is what a preview has found missing in the changelog.
-func (s *Shard) CommitMigration(ctx context.Context, loss *committed.ChangelogLoss) error {
-	warnings, err := s.Log.WriteMigration(ctx, s.txn.Log, loss)
+// found is the scan of a preview.
+func (s *Shard) CommitMigration(ctx context.Context, found *committed.RecoveryScan) error {
+	if err := s.commitTruncation(ctx, found); err != nil {
+		return err
+	}
+	warnings, err := s.Log.WriteMigration(ctx, s.txn.Log)
 	if err == nil {
 		err = s.txn.Log.Commit(ctx, s.groupMeta(), nil)
 	}
@@ -117,6 +120,21 @@ func (s *Shard) CommitMigration(ctx context.Context, loss *committed.ChangelogLo
 	s.Logger.Info("the pipeline's state has been migrated, so the release that ran it before can no longer run it", "format", committed.Format)
 	for _, text := range warnings {
 		s.Logger.Warn(text)
+	}
+	return nil
+}
+
+// commitTruncation makes sure that the loss of the changelog's last records is found again after a crash.
+func (s *Shard) commitTruncation(ctx context.Context, found *committed.RecoveryScan) error {
+	if !found.Changelog.Truncated() {
+		return nil
+	}
+	err := s.Log.WriteTruncation(s.txn.Log, found)
+	if err == nil {
+		err = s.txn.Log.Commit(ctx, s.groupMeta(), nil)
+	}
+	if err != nil {
+		return fmt.Errorf("record what the changelog has lost: %w", err)
 	}
 	return nil
 }
@@ -145,6 +163,9 @@ func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error
 	found.Resume.ReportMoved(s.Logger)
 	for _, gap := range found.Resume.Gaps {
 		s.Progress.Lose(gap.Node, "gap", gap.Rows, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention, or min.compaction.lag.ms if it is compacted")
+	}
+	if err := s.commitTruncation(ctx, found); err != nil {
+		return err
 	}
 	if err := s.Last.ResumeAt(found, s.State.ChangelogID); err != nil {
 		return err

@@ -33,7 +33,7 @@ func commitMigration(ctx context.Context, s *shard.Shard, policy *StatePolicy) e
 	if err != nil {
 		return err
 	}
-	return s.CommitMigration(ctx, &found.Changelog)
+	return s.CommitMigration(ctx, found)
 }
 
 // checkMigration fails if the migration would change results, and the policy does not accept that.
