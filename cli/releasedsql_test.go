@@ -27,6 +27,10 @@ func TestQueriesOfAReleaseResume(t *testing.T) {
 			if got := finishSQL(t, b, addr, dir); got != string(want) {
 				t.Errorf("the results are\n%s\nwant\n%s", got, want)
 			}
+			const warning = "query subtotals has taken an int64 for an integer"
+			if warned := strings.Contains(b.stderr.String(), warning); warned == strings.Contains(archive, "v0.2.0") {
+				t.Errorf("a warning of other types: %t\n%s", warned, b.stderr.String())
+			}
 
 			shortened := run(editedFile(t, pipeline, "36500 days", "1 day"))
 			defer shortened.stop(t)

@@ -40,21 +40,25 @@ func checkIntegerQueries(_ context.Context, p *Pipeline) error {
 			p.Refuse(query.Name, fmt.Sprintf(rule+"so a quotient such as sum(n) / 2 would become a float64 with a fraction; "+
 				"to keep its state and its types, declare the summed columns int32, or write div(a, b) for a / b; "+
 				"to keep its state and get the fraction, run once with --rebuild-state %[1]s", query.Name))
-		} else if isListed {
+		} else if followsSum(p, query) {
 			p.Warn(fmt.Sprintf(rule+"unless the summed columns are declared int32, a function of a sum, such as round, can have another type", query.Name))
 		}
 	}
 	return nil
 }
 
-// dividesSums reports whether a query divides two integers without dropping the fraction, behind a sum of integers that
-// the last epoch had. The code does not show whether the query has asked for the fraction with a cast to numeric.
+// dividesSums reports whether a query divides two integers without dropping the fraction, behind a sum of integers.
+// The code does not show whether the query has asked for the fraction with a cast to numeric.
 func dividesSums(p *Pipeline, query *dsl.Node) bool {
-	sums := func(n *dsl.Node) bool {
-		return n.PartOf != "" && n.Op != nil && p.Had(n) && slices.ContainsFunc(n.Op.StateLayout.Calls, sumsIntegers)
-	}
 	return slices.ContainsFunc(upstreamOf(p, query), func(part *dsl.Node) bool {
-		return part.PartOf == query.Name && part.Op != nil && dividesIntegers(part) && slices.ContainsFunc(upstreamOf(p, part), sums)
+		return part.PartOf == query.Name && part.Op != nil && dividesIntegers(part) && followsSum(p, part)
+	})
+}
+
+// followsSum reports whether a node reads a query's sum of integers that the last epoch had.
+func followsSum(p *Pipeline, node *dsl.Node) bool {
+	return slices.ContainsFunc(upstreamOf(p, node), func(n *dsl.Node) bool {
+		return n.PartOf != "" && n.Op != nil && p.Had(n) && slices.ContainsFunc(n.Op.StateLayout.Calls, sumsIntegers)
 	})
 }
 
