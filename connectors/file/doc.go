@@ -17,7 +17,7 @@
 // # Files
 //
 //   - Registration and planning: file.go, contract.go, record.go.
-//   - Finding a source's files: source.go, match.go, listing.go, folder.go, numbers.go, order.go.
+//   - Finding a source's files: source.go, match.go, listing.go, folder.go, numbers.go, order.go, overtaken.go.
 //   - Positions, and recognizing files: position.go, identity.go, rewritten.go, history.go, renamed.go, forgotten.go, returned.go.
 //   - Reading and decoding: reader.go, lines.go, textreader.go, content.go, onecolumn.go, readahead.go, pipe.go.
 //   - Log rotation: rotation.go, copies.go, archived.go, outdated.go.

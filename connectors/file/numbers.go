@@ -17,8 +17,9 @@ import (
 //
 // The number that precedes the summary is above those of all forgotten splits.
 const (
-	numberVersion = 7
-	numberBytes   = 1 + 4
+	numberVersion    = 7
+	overtakenVersion = 9 // the same, for a split that is overtaken
+	numberBytes      = 1 + 4
 )
 
 // noNumber stands for the number of a position that has none. Up to v0.3.0 no position had one.
@@ -30,11 +31,13 @@ func prependNumber(number int32, pos []byte) []byte {
 }
 
 func cutNumber(b []byte) (number int32, pos []byte) {
-	if len(b) <= numberBytes || b[0] != numberVersion {
+	if len(b) <= numberBytes || b[0] != numberVersion && !wasOvertaken(b) {
 		return noNumber, b
 	}
 	return int32(binary.BigEndian.Uint32(b[1:])), b[numberBytes:]
 }
+
+func wasOvertaken(pos []byte) bool { return len(pos) > numberBytes && pos[0] == overtakenVersion }
 
 // committedNumbers returns the numbers of the splits that have a position, by ID.
 func committedNumbers(committed map[string][]byte) map[string]int32 {

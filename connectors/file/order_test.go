@@ -92,6 +92,31 @@ func TestShiftedFileWithLateRows(t *testing.T) {
 	r.wantRun("b c d")
 }
 
+// A copy of the folder gave shifted numbers rising times, and an old file was read again.
+func TestRotatedFilesWithNewTimes(t *testing.T) {
+	r := newRuns(t, "app.log")
+	r.writeAt(0, "app.log.1", "old")
+	r.writeAt(1, "app.log", "a")
+	r.wantRun("a")
+	r.rename("app.log.1", "app.log.2")
+	r.rename("app.log", "app.log.1")
+	r.writeAt(10, "app.log", "b")
+	r.date(11, "app.log.1")
+	r.date(12, "app.log.2")
+	s := r.source(false)
+	defer s.Close()
+	splits, err := s.Splits(t.Context())
+	r.must(err)
+	if _, err := s.Open(t.Context(), splits[0], r.committed[splits[0].ID]); !strings.Contains(fmt.Sprint(err), "nothing tells which of them are unread") {
+		t.Fatal(err)
+	}
+	r.date(13, "app.log.1")
+	r.acceptGap = true
+	r.wantRun("b")
+	r.acceptGap = false
+	r.wantRun("")
+}
+
 func TestRotatedFilesRankBelowTheirLog(t *testing.T) {
 	for _, oldestFirst := range []string{
 		"app.log.10.gz app.log.2 app.log.1 app.log",

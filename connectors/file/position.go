@@ -15,7 +15,7 @@ import (
 // Release ce40516 wrote 16 bytes, offset and line. Only the file can supply the rest, so its next reader does (ADR 63).
 //
 // Version 3 covers all files of a tableSource; a stream source treats it as the start. Versions 4 and 8 are
-// a history followed by a position, version 5 is a summary, and version 7 is a split's number followed by any of the others.
+// a history followed by a position, version 5 is a summary, and versions 7 and 9 are a split's number followed by any of the others.
 type position struct {
 	offset int64 // in the file's content
 	line   int64 // newlines before the position

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textrows"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -103,6 +104,9 @@ func (r *reader) resume(files *folder, at position) (bool, error) {
 	}
 	if !ok && wasClosed {
 		found, ok = r.source.findClosed(files, r.path, at.file)
+	}
+	if ok && !r.finding && files.hidesOrder(r.path, found, at.file) && !connector.AcceptsGap(r.source.env) {
+		return false, cmp.Or(files.check(r.path), hiddenOrderError(found))
 	}
 	if ok {
 		return true, r.enterFound(files, found, at)
@@ -311,13 +315,17 @@ func (r *reader) rowOffsets() []int64 {
 	return r.offsets
 }
 
-// committable returns the position of the next row, with the split's number and history.
+// committable returns the position of the next row, with the split's number and history. It updates pos.Overtaken.
 func (r *reader) committable() []byte {
 	pos := r.history.prepend(r.position())
 	if len(pos) == 0 || !r.source.pattern && r.pos.Partition == 0 { // a source's only file gets 0 again
 		return pos
 	}
-	return prependNumber(r.pos.Partition, pos)
+	pos = prependNumber(r.pos.Partition, pos)
+	if r.pos.Overtaken = r.isOvertaken(); r.pos.Overtaken {
+		pos[0] = overtakenVersion
+	}
+	return pos
 }
 
 // position returns the encoded position of the next row.

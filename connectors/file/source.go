@@ -67,6 +67,7 @@ type source struct {
 	unopened  map[string]uint64   // guarded by mu; by split without a position, the inode that was listed
 	returned  map[string]identity // guarded by mu; by split without a position, what was read before it was forgotten; replaced, never changed
 	numbers   map[string]int32    // guarded by mu; by ID, of the splits that were listed last or have a position
+	seen      map[string]seenFile // guarded by mu; by split, for those in numbers
 	// paused is guarded by mu, and holds the positions of the splits that the execution has closed. It is nil unless
 	// they share tasks.
 	paused positions
@@ -150,6 +151,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 	s.gone = nil
 	var folders uint64
 	var dirs []string
+	var matches []match
 	if s.keepsFiles() {
 		defer s.watchDescriptors()
 	}
@@ -162,7 +164,6 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 			}
 			s.takeResumed()
 		}
-		var matches []match
 		matches, dirs = s.matches()
 		sortMatches(matches)
 		s.noteReturned(matches)
@@ -180,6 +181,7 @@ func (s *source) Splits(context.Context) ([]connectors.Split, error) {
 		s.kept.want(len(paths))
 	}
 	splits := s.numberSplits(paths)
+	s.noteTimes(matches)
 	s.last = lastListing{splits, dirs, folders, time.Now().Add(time.Duration(max(len(splits), len(s.committed))) * listingCost)}
 	return splits, nil
 }
@@ -372,7 +374,7 @@ func (s *source) open(split connectors.Split, pos []byte, finding bool) (connect
 		}
 	}
 	r := &reader{source: s, path: path, parts: lake.NewParts(s.record, path), history: earlier, before: slices.Clone(pos), finding: finding}
-	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
+	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition, Overtaken: wasOvertaken(pos)}
 	r.shrink = shrinkFor(s.splits.Load())
 	r.maxRows = s.env.BatchRows(batchRows>>r.shrink, int(s.splits.Load()))
 	if err := r.start(at); isMissing(err) && s.isSharing() { // it was removed just now

@@ -77,6 +77,9 @@ type Positions struct {
 	// Reading numbers, from 1, the snapshots of a table source that is always read in full,
 	// such as a reference file. See operator.Completer.
 	Reading int64
+	// Overtaken is set if the split has grown since a split with a higher Partition was written. The rows can then be
+	// newer than rows that win a tie against them.
+	Overtaken bool
 	// From is set downstream of a keyed operator, where a batch mixes splits. It is Rows long
 	// and replaces Source, Split and Partition. Origins reads either form.
 	From []Origin

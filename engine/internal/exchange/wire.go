@@ -34,6 +34,7 @@ const (
 	hasPositions
 	hasOrigins
 	hasTraces
+	isOvertaken
 
 	allParts = 1<<iota - 1
 )
@@ -63,7 +64,7 @@ func (e *Encoder) Append(dst []byte, b *columnar.Batch, rows []int32, what Carry
 	positions := what.Positions && b.Pos != nil
 	parts := partIf(b.EventTime != nil, hasEventTimes) | partIf(what.Before && b.Before != nil, hasBefore) |
 		partIf(b.Back != nil, hasBack) | partIf(len(e.cells) > 0, hasUnchanged) | partIf(traced(b.Traces, rows), hasTraces) |
-		partIf(positions, hasPositions) | partIf(positions && b.Pos.From != nil, hasOrigins)
+		partIf(positions, hasPositions) | partIf(positions && b.Pos.From != nil, hasOrigins) | partIf(positions && b.Pos.Overtaken, isOvertaken)
 
 	dst = appendNumbers(dst, uint64(len(rows)), uint64(len(b.Cols)), parts)
 	dst = e.appendColumns(dst, b, rows, what)

@@ -65,6 +65,7 @@ func (d *Decoder) Decode(src []byte) (*columnar.Batch, error) {
 	}
 	if parts&hasPositions != 0 {
 		d.readPositions(r)
+		d.pos.Overtaken = parts&isOvertaken != 0
 	}
 	if parts&hasOrigins != 0 {
 		d.readOrigins(r)

@@ -84,7 +84,7 @@ func anyMessage(rng *rand.Rand) (b *columnar.Batch, rows []int32, what Carry) {
 	if offsets := maybe(rng, n, number); offsets != nil {
 		origins := []columnar.Origin{{}, columnar.NewOrigin("", 0), columnar.NewOrigin("a", -1), columnar.NewOrigin("a", 7), columnar.NewOrigin("b", 7)}
 		b.Pos = &columnar.Positions{
-			Source: "clicks", Split: fmt.Sprint("clicks/", rng.IntN(9)), Partition: int32(number()), Reading: number(), Offset: offsets,
+			Source: "clicks", Split: fmt.Sprint("clicks/", rng.IntN(9)), Partition: int32(number()), Reading: number(), Offset: offsets, Overtaken: rng.IntN(2) == 0,
 			From: maybe(rng, n, func() columnar.Origin { return origins[rng.IntN(len(origins))] }),
 		}
 	}
@@ -128,7 +128,7 @@ func describeRow(b *columnar.Batch, i int32, what Carry) string {
 	}
 	if p := b.Pos; p != nil && what.Positions {
 		o := p.Origins().At(i)
-		text = fmt.Appendln(text, p.Source, p.Split, p.Partition, p.Reading, p.Offset[i], p.From != nil, o.Source(), o.Partition(), o.Rank())
+		text = fmt.Appendln(text, p.Source, p.Split, p.Partition, p.Reading, p.Overtaken, p.Offset[i], p.From != nil, o.Source(), o.Partition(), o.Rank())
 	}
 	return fmt.Sprintf("%s trace=%q", text, b.Traces.At(i))
 }

@@ -184,6 +184,7 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
 	l.deleted = l.deleted[:0]
 	traced := !l.everyVersion && (b.Traces != nil || l.traces.Has(ThisEpoch))
+	overtaken := b.Pos != nil && b.Pos.Overtaken && b.EventTime == nil && l.order < 0
 	// Later rows tend to win. If the order of offers does not matter, offer them first, so that the rows which lose are
 	// never copied into state.
 	backward := !next.byArrival && !traced && !l.everyVersion && len(b.Unchanged) == 0 && len(l.valueColumns) > 0
@@ -216,6 +217,9 @@ func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 		}
 		if len(b.Unchanged) > 0 && !l.completeRow(b, i, slots[j], &next, out) {
 			continue
+		}
+		if overtaken && l.losesToLaterSplit(slots[j], &next) {
+			return overtakenError(b.Pos.Source)
 		}
 		if traced && l.wins(slots[j], &next) {
 			if err := l.traces.replace(b, i); err != nil {
