@@ -43,6 +43,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("rewound", r.keepRewound)
 	t.Run("unbounded", r.keepUnbounded)
 	t.Run("unbounded-chain", r.keepUnboundedChain)
+	t.Run("corrected", r.keepCorrected)
 	t.Run("rules", r.keepRules)
 	t.Run("carried-rules", r.keepCarriedRules)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
@@ -357,6 +358,15 @@ func (r release) keepUnboundedChain(t *testing.T) {
 		untilRows(t, addr, "overall", `{"n":8}`)
 		untilRows(t, addr, "peak", `{"n":5}`)
 		untilOutput(t, "2026-01-01T00:0", "pipeline", "status", "hours", "-o", "json", "--brokers", addr) // its watermark
+	})
+}
+
+func (r release) keepCorrected(t *testing.T) {
+	r.keepClicks(t, "corrected", []string{"windows", "shared", "shared", "latest"}, func(addr string) {
+		untilOutput(t, "in 2 shards", "pipeline", "status", "shared", "--brokers", addr)
+		produceTo(t, addr, "clicks", 0, earlierClicks...)
+		untilCommitted(t, addr, len(earlierClicks), "windows", "shared", "latest")
+		untilCounts(t, addr, "shared:shared", "a 00:00:00 3", "a 00:01:00 1", "a 00:03:00 1", "b 00:00:00 2", "b 00:03:00 1")
 	})
 }
 

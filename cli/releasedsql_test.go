@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -28,7 +29,8 @@ func TestQueriesOfAReleaseResume(t *testing.T) {
 				t.Errorf("the results are\n%s\nwant\n%s", got, want)
 			}
 			const warning = "query subtotals has taken an int64 for an integer"
-			if warned := strings.Contains(b.stderr.String(), warning); warned == strings.Contains(archive, "v0.2.0") {
+			tookIntegers := slices.Contains([]string{"a31245e9", "v0.1.0"}, filepath.Base(filepath.Dir(archive)))
+			if warned := strings.Contains(b.stderr.String(), warning); warned != tookIntegers {
 				t.Errorf("a warning of other types: %t\n%s", warned, b.stderr.String())
 			}
 

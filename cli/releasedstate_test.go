@@ -83,10 +83,11 @@ func TestKilledReleaseResumes(t *testing.T) {
 // TestEndedReleaseResumes: the release read a file to its end and wrote provisional results, and
 // then the file grew. Every row of a single run is written once, and is the last of its key.
 func TestEndedReleaseResumes(t *testing.T) {
-	for _, release := range stateReleases(t) {
+	for _, archive := range stateArchives(t, "ended") {
+		release := filepath.Dir(archive)
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			old, whole := t.TempDir(), t.TempDir()
-			unpack(t, filepath.Join(release, "ended.tar.gz"), old)
+			unpack(t, archive, old)
 			before := csvRows(t, filepath.Join(old, "tumbling.csv"))
 			for _, dir := range []string{old, whole} {
 				t.Chdir(dir)
@@ -172,7 +173,7 @@ func afterUpgradeSteps(t *testing.T, release string) string {
 	return dir
 }
 
-// stateReleases returns the directories of the releases that have the archives running and ended.
+// stateReleases returns the directories of the releases that have the archive running.
 func stateReleases(t *testing.T) (releases []string) {
 	t.Helper()
 	for _, archive := range stateArchives(t, "running") {

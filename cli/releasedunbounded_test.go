@@ -37,7 +37,7 @@ var (
 // TestStatedBoundContinuesARelease: the release's sources named no bound, which then meant 0s.
 func TestStatedBoundContinuesARelease(t *testing.T) {
 	t.Parallel()
-	today, addr := serveArchive(t, "unbounded")
+	today, addr := serveArchive(t, "v0.3.0", "unbounded")
 	for _, name := range []string{"windows", "shared", "shared", "closed", "once"} {
 		startOn(t, addr, today.withBound(t, name))
 	}
@@ -56,7 +56,7 @@ func TestStatedBoundContinuesARelease(t *testing.T) {
 // TestAReleasesFinalWindowsNeedAChoice: as a table, the windows would have counted twice in their topics.
 func TestAReleasesFinalWindowsNeedAChoice(t *testing.T) {
 	t.Parallel()
-	today, addr := serveArchive(t, "unbounded")
+	today, addr := serveArchive(t, "v0.3.0", "unbounded")
 	millrace(t, "", "plan", today.pipeline(t, "windows.yaml", "", ""), "--brokers", addr).want(t, exitUsage, "out_of_order: 0s")
 	files := []string{today.pipeline(t, "windows.yaml", ", key: ad", ""), today.pipeline(t, "shared.yaml", "", ""), today.pipeline(t, "closed.yaml", "", "")}
 	for _, path := range files {
@@ -78,7 +78,7 @@ func TestAReleasesFinalWindowsNeedAChoice(t *testing.T) {
 // TestAReleasesTableIsRebuiltByEventTime: the release kept click 5, which it had read last.
 func TestAReleasesTableIsRebuiltByEventTime(t *testing.T) {
 	t.Parallel()
-	today, addr := serveArchive(t, "unbounded")
+	today, addr := serveArchive(t, "v0.3.0", "unbounded")
 	startOn(t, addr, today.pipeline(t, "latest.yaml", "", ""), "--rebuild-state", "all")
 	untilOutput(t, "[6,7]", "query", "SELECT array_agg(id ORDER BY id) AS ids FROM 'latest:latest'", "-o", "json", "--brokers", addr)
 }
@@ -86,14 +86,14 @@ func TestAReleasesTableIsRebuiltByEventTime(t *testing.T) {
 // TestAReadersWindowsAreNotReplaced: hours.yaml has counted the final minutes, and would count the corrected ones again.
 func TestAReadersWindowsAreNotReplaced(t *testing.T) {
 	t.Parallel()
-	today, addr := serveArchive(t, "unbounded-chain")
+	today, addr := serveArchive(t, "v0.3.0", "unbounded-chain")
 	millrace(t, "", "run", today.pipeline(t, "minutes.yaml", "", ""), "--rebuild-state", "all", "--brokers", addr).want(t, exitFailed, "pipeline hours", "a new topic")
 }
 
 // TestStatedBoundContinuesAChainOfARelease: the reader's open hour has the minutes that the release wrote.
 func TestStatedBoundContinuesAChainOfARelease(t *testing.T) {
 	t.Parallel()
-	today, addr := serveArchive(t, "unbounded-chain")
+	today, addr := serveArchive(t, "v0.3.0", "unbounded-chain")
 	startOn(t, addr, today.withBound(t, "minutes"))
 	startOn(t, addr, today.withBound(t, "hours"))
 	startOn(t, addr, today.pipeline(t, "overall.yaml", "", ""))
@@ -106,7 +106,7 @@ func TestStatedBoundContinuesAChainOfARelease(t *testing.T) {
 // TestAReleasesReaderOfATableMustChoose: the release let peak.yaml read a table's topic as a stream.
 func TestAReleasesReaderOfATableMustChoose(t *testing.T) {
 	t.Parallel()
-	today, addr := serveArchive(t, "unbounded-chain")
+	today, addr := serveArchive(t, "v0.3.0", "unbounded-chain")
 	const changes = "topic: {name: ads, changes: true}"
 	for _, command := range []string{"plan", "run"} {
 		millrace(t, "", command, today.pipeline(t, "peak.yaml", "", ""), "--brokers", addr).want(t, 1, "pipeline minutes writes a table", "table: {key: [ad]}", changes)
@@ -118,10 +118,30 @@ func TestAReleasesReaderOfATableMustChoose(t *testing.T) {
 	millrace(t, "", "create", "ads", "--brokers", addr, "--out", "-").want(t, 0, "key:\n        - ad\n")
 }
 
-// serveArchive starts a server on a copy of an archive of v0.3.0.
-func serveArchive(t *testing.T, name string) (today release, addr string) {
+// TestCorrectedWindowsOfAReleaseResume: the earlier clicks are deleted, so only the state has them.
+func TestCorrectedWindowsOfAReleaseResume(t *testing.T) {
+	t.Parallel()
+	today, addr := serveArchive(t, "v0.4.0", "corrected")
+	millrace(t, "", "topic", "trim", "clicks", "--before", "end", "--brokers", addr).want(t, 0)
+	for _, name := range []string{"windows", "shared", "shared", "latest"} {
+		startOn(t, addr, today.pipeline(t, name+".yaml", "", ""))
+	}
+	produceTo(t, addr, "clicks", 0, laterClicks...)
+	for _, sink := range []string{"windows:tumbling", "windows:query", "windows:live", "shared:shared"} {
+		untilCounts(t, addr, sink, "a 00:00:00 3", "a 00:01:00 1", "a 00:03:00 2",
+			"b 00:00:00 2", "b 00:01:00 1", "b 00:03:00 1", "b 00:04:00 1", "z 02:00:00 1", "z 05:00:00 1")
+	}
+	untilCounts(t, addr, "windows:hopping", "a 23:59:00 3", "a 00:00:00 4", "a 00:01:00 1", "a 00:02:00 2", "a 00:03:00 2",
+		"b 23:59:00 2", "b 00:00:00 3", "b 00:01:00 1", "b 00:02:00 1", "b 00:03:00 2", "b 00:04:00 1",
+		"z 01:59:00 1", "z 02:00:00 1", "z 04:59:00 1", "z 05:00:00 1")
+	untilCounts(t, addr, "windows:sessions", "a 00:00:05 4", "a 00:03:50 2", "b 00:00:20 2", "b 00:01:30 1", "b 00:03:40 2", "z 02:00:00 1", "z 05:00:00 1")
+	untilOutput(t, "[7,8,11]", "query", "SELECT array_agg(id ORDER BY id) AS ids FROM 'latest:latest'", "-o", "json", "--brokers", addr)
+}
+
+// serveArchive starts a server on a copy of a release's archive.
+func serveArchive(t *testing.T, version, name string) (today release, addr string) {
 	t.Helper()
-	today = release{"testdata/state/v0.3.0", program(t)}
+	today = release{filepath.Join("testdata/state", version), program(t)}
 	dir := t.TempDir()
 	unpack(t, filepath.Join(today.dir, name+".tar.gz"), dir)
 	addr, _ = server(t, dir)
