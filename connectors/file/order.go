@@ -65,10 +65,10 @@ func (f *folder) hidesOrder(log, found string, id identity) bool {
 	if i < 0 || slices.ContainsFunc(files, func(s sibling) bool { return s.info.ModTime().UnixMicro() <= id.mtime }) {
 		return false
 	}
-	if own := files[i].info; inodeOf(own) == id.inode && own.Size() > id.read {
+	if own := files[i].info; inodeOf(own) == id.inode && own.Size() > id.read || inodeOf(own) != id.inode && files[i].isCopyWithItsTime() {
 		return false // it has the time of its last row
 	}
-	return older(base, files[0], files[i]) != 0 || countersRise(base, files)
+	return older(base, files[0], files[i]) != 0 || countersRise(log, files)
 }
 
 func hiddenOrderError(found string) error {

@@ -86,9 +86,10 @@ func TestShiftedFileWithLateRows(t *testing.T) {
 	for r.write("app.log.1"); birthTimeAt(r.file("app.log.1")) == birthTimeAt(r.file("app.log.2")); r.write("app.log.1") {
 		r.must(os.Remove(r.file("app.log.1"))) // until the clock has ticked
 	}
-	r.writeAt(1, "app.log.1", "c")
-	r.writeAt(2, "app.log.2", "b")
-	r.writeAt(3, "app.log", "d")
+	for i, row := range [][2]string{{"app.log.1", "c"}, {"app.log.2", "b"}, {"app.log", "d"}} {
+		r.write(row[0], row[1])
+		r.later(row[0], time.Duration(i+1)*time.Minute)
+	}
 	r.wantRun("b c d")
 }
 
@@ -115,6 +116,40 @@ func TestRotatedFilesWithNewTimes(t *testing.T) {
 	r.wantRun("b")
 	r.acceptGap = false
 	r.wantRun("")
+}
+
+// A copy creates the files in any order, which says nothing about their age.
+func TestRisingNumbersInACopyWithTheirTimes(t *testing.T) {
+	r := newRuns(t, "app.log")
+	r.writeAt(0, "app.log", "a")
+	r.wantRun("a")
+	r.rename("app.log", "original")
+	r.writeAt(3, "app.log.2", "c")
+	if birthTimeAt(r.file("app.log.2")) == 0 {
+		t.Skip("the file system has no creation times")
+	}
+	for r.write("app.log.1"); birthTimeAt(r.file("app.log.1")) == birthTimeAt(r.file("app.log.2")); r.write("app.log.1") {
+		r.must(os.Remove(r.file("app.log.1"))) // until the clock has ticked
+	}
+	r.write("app.log.1", "a")
+	r.writeAt(2, "app.log.1", "b")
+	r.must(os.Remove(r.file("original")))
+	r.writeAt(4, "app.log", "d")
+	r.wantRun("b c d")
+}
+
+func TestShiftedNumbersInACopyByName(t *testing.T) {
+	r := newRuns(t, "app.log*")
+	for i, name := range []string{"app.log", "app.log.1", "app.log.2"} {
+		r.writeAt(i, name, name)
+	}
+	s := r.source(false)
+	defer s.Close()
+	splits, err := s.Splits(t.Context())
+	r.must(err)
+	if len(splits) != 3 || splits[0].Partition != 2 || splits[1].Partition != 1 || splits[2].Partition != 0 {
+		t.Errorf("the splits are %v, want app.log.2 to have the lowest number", splits)
+	}
 }
 
 func TestRotatedFilesRankBelowTheirLog(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 // seenFile holds modification times, as an identity has them.
 type seenFile struct {
 	first     int64 // when the source first saw the file
+	accepted  int64 // when a run with --accept-gap began, which accepts no later change
 	overtaken int64 // a later time than this overtakes the file
 }
 
@@ -31,8 +32,11 @@ func (s *source) noteTimes(matches []match) {
 		if !known {
 			file.first = s.committed.of(path).file.mtime
 		}
-		if i, listed := findMatch(matches, path); listed && file.first == 0 {
-			file.first = matches[i].mtime()
+		if i, listed := findMatch(matches, path); listed && !known {
+			file.first = cmp.Or(file.first, matches[i].mtime())
+			if connector.AcceptsGap(s.env) {
+				file.accepted = matches[i].mtime()
+			}
 		}
 		if file.first == 0 {
 			continue // the placeholder of a pattern
@@ -40,7 +44,8 @@ func (s *source) noteTimes(matches []match) {
 		if s.numbers[id] < s.summary.nextNumber {
 			earliestAbove = 0 // a forgotten file is above
 		}
-		seen[path] = seenFile{file.first, max(file.first, earliestAbove)}
+		file.overtaken = max(file.first, file.accepted, earliestAbove)
+		seen[path] = file
 		earliestAbove = min(earliestAbove, file.first)
 	}
 	s.seen = seen
@@ -49,7 +54,7 @@ func (s *source) noteTimes(matches []match) {
 // isOvertaken returns the columnar.Positions.Overtaken of the current Read.
 func (r *reader) isOvertaken() bool {
 	s := r.source
-	if !s.pattern || connector.AcceptsGap(s.env) {
+	if !s.pattern {
 		return false
 	}
 	s.mu.Lock()

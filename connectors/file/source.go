@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/text/glob"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
@@ -374,7 +375,8 @@ func (s *source) open(split connectors.Split, pos []byte, finding bool) (connect
 		}
 	}
 	r := &reader{source: s, path: path, parts: lake.NewParts(s.record, path), history: earlier, before: slices.Clone(pos), finding: finding}
-	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition, Overtaken: wasOvertaken(pos)}
+	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
+	r.pos.Overtaken = wasOvertaken(pos) && !connector.AcceptsGap(s.env)
 	r.shrink = shrinkFor(s.splits.Load())
 	r.maxRows = s.env.BatchRows(batchRows>>r.shrink, int(s.splits.Load()))
 	if err := r.start(at); isMissing(err) && s.isSharing() { // it was removed just now
