@@ -147,7 +147,7 @@ test("a dashboard takes a second question", async (t) => {
   });
 
   await t.test("a period whose rows are deleted is not compared", async () => {
-    await says("events", /Not compared: rows of the previous 24 hours are missing/);
+    await says("events", /Not compared: rows of the previous 24 hours may be missing/);
     await says("days", /Incomplete/);
   });
 });

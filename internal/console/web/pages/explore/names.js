@@ -75,7 +75,9 @@ export function namesAt(sql, caret, { sources, reserved }, columns, asked = fals
       .indexOf(`.${word.replace(/[:_-]/g, ".")}`);
   const fitting = [...new Map(all.map((name) => [name.text, name])).values()].filter((name) => place(name) >= 0);
   const names = fitting.filter(({ text }) => text !== typed + rest);
-  return { from, to: caret + rest.length, names: names.sort((a, b) => Math.sign(place(a)) - Math.sign(place(b))) };
+  /** @param {Name} candidate */
+  const rank = (candidate) => (candidate.name.toLowerCase().startsWith(word) ? -1 : Math.sign(place(candidate)));
+  return { from, to: caret + rest.length, names: names.sort((a, b) => rank(a) - rank(b)) };
 }
 
 /** Reports whether SQL ends within a comment or a text. @param {string} sql */

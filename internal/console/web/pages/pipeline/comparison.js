@@ -68,7 +68,7 @@ async function readPeriods(reads, query, answer, signal) {
   const recent = own ? answer : await between(middle, end);
   const before = await between(start, middle);
   if (notesOn(before, "incomplete") || notesOn(recent, "incomplete"))
-    return `rows of the previous ${length} are missing`;
+    return `rows of the previous ${length} may be missing`;
   if (oldest >= middle) return `no rows in the previous ${length}`;
   return {
     recent,
