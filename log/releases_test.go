@@ -167,6 +167,7 @@ const releaseDir = "data/log"
 
 func releaseOptions(o *Options) {
 	o.DataDir, o.OffsetsRetention = releaseDir, -1
+	o.CompactionInterval = time.Hour // the tests expect the records of prices that the release left uncompacted
 	o.Authorize, o.SuperUsers = true, []string{"User:ANONYMOUS"}
 }
 
