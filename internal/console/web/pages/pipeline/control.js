@@ -64,7 +64,7 @@ export function factsLine({ state, since, version, workers = [] }) {
   return h(
     "span",
     { class: "muted" },
-    since && [{ lost: "last seen ", running: "running since " }[state] ?? "since ", moment(since)],
+    since && [{ lost: "last seen ", running: "started " }[state] ?? "since ", moment(since)],
     since && version && " · ",
     version && ["version ", h("code", null, version)],
     builds && [" · build ", h("code", null, builds)],
