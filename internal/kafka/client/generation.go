@@ -32,6 +32,7 @@ type Generation struct {
 	Leader bool // this member is the group leader
 
 	counts map[string]int32 // partition counts used for the assignment
+	fences fenceDoubt       // a copy of the group's, since Confirm can run during a Join
 
 	lost    chan struct{}
 	mu      sync.Mutex
@@ -94,6 +95,7 @@ func (g *Group) Confirm(ctx context.Context, gen *Generation) error {
 // begin makes gen the current generation and starts its heartbeats.
 func (g *Group) begin(gen *Generation) {
 	gen.lost, gen.expires = make(chan struct{}), time.Now().Add(g.o.SessionTimeout)
+	gen.fences = g.fences
 	ctx, stop := context.WithCancel(context.Background())
 	g.current = gen
 	g.stop = stop
@@ -169,5 +171,5 @@ func (g *Group) heartbeat(ctx context.Context, gen *Generation, timeout time.Dur
 	if resp.ErrorCode == kerr.RebalanceInProgress.Code {
 		return fmt.Errorf("group %s: %w", g.o.Group, ErrRebalance)
 	}
-	return brokerError(resp.ErrorCode, nil, "heartbeat in group %s", g.o.Group)
+	return brokerError(gen.fences.ofHeartbeat(resp.ErrorCode), nil, "heartbeat in group %s", g.o.Group)
 }

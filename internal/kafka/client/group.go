@@ -37,6 +37,7 @@ type Group struct {
 	o       GroupOptions
 	member  string           // "" before the first join and after removal
 	owned   []TopicPartition // of the last generation
+	fences  fenceDoubt
 	current *Generation
 	stop    context.CancelFunc // stops the current generation's heartbeats
 	done    chan struct{}      // closed when they have ended
@@ -70,6 +71,7 @@ func (g *Group) Join(ctx context.Context) (*Generation, error) {
 	}
 	g.endHeartbeats()
 	var gen *Generation
+	began := time.Now()
 	err := retry(ctx, nil, func() (err error) {
 		for {
 			if gen, err = g.round(ctx); err != errRejoin {
@@ -80,6 +82,7 @@ func (g *Group) Join(ctx context.Context) (*Generation, error) {
 	if err != nil {
 		return nil, fmt.Errorf("join group %s: %w", g.o.Group, err)
 	}
+	g.fences.joined(g.member, began, g.o.RebalanceTimeout)
 	g.begin(gen)
 	return gen, nil
 }
@@ -139,7 +142,7 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 
 // joinError maps a JoinGroup or SyncGroup error code to nil, errRejoin or a BrokerError.
 func (g *Group) joinError(code int16, what string) error {
-	switch kerr.TypedErrorForCode(code) {
+	switch kerr.TypedErrorForCode(g.fences.ofJoin(code, g.member)) {
 	case nil:
 		return nil
 	case kerr.UnknownMemberID:
