@@ -100,6 +100,16 @@ func TestRewindIsRefusedForItsReaders(t *testing.T) {
 	c.expectTotal(7)
 }
 
+// A refusal offered only --accept-gap, and named neither the readers nor --downstream, which may need no gap.
+func TestReadersAreNamedBeforeAGap(t *testing.T) {
+	c, before := newPricedChain(t, "cents * 100")
+	c.command("topic", "trim", "orders", "--before", "end").want(t, exitOK)
+	c.order(8)
+	rewind := []string{"pipeline", "rewind", "price", "--to", before, "--yes"}
+	c.command(rewind...).want(t, exitFailed, "pipeline report would count them twice", "add --downstream")
+	c.command(append(rewind, "--only")...).want(t, exitFailed, "add --accept-gap")
+}
+
 func TestRewindDownstreamNeedsTheReadersFiles(t *testing.T) {
 	c, before := newPricedChain(t, "cents * 100")
 	if err := os.Remove(c.report); err != nil {

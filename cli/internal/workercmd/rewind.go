@@ -179,14 +179,16 @@ func (f *rewindFlags) plan(ctx context.Context, o engine.Options, to time.Time, 
 		return engine.PlanRewindDownstream(ctx, o, to, reader)
 	}
 	plan, err := engine.PlanRewind(ctx, o, to)
-	if err != nil {
-		return nil, err
+	if err != nil && !f.only && !f.acceptGap {
+		// Readers are named before a gap, since a rewind with --downstream may have none.
+		o.State = &engine.StatePolicy{AcceptGap: true}
+		plan, _ = engine.PlanRewind(ctx, o, to)
 	}
-	if len(plan.Readers) > 0 && !f.only {
+	if plan != nil && len(plan.Readers) > 0 && !f.only {
 		return nil, fmt.Errorf("pipeline %s would write results again, and %s would count them twice, so nothing was changed:\n"+
 			"to rewind all that read it too, add --downstream; to rewind %[1]s alone all the same, add --only", plan.Pipeline, pipelinesText(plan.Readers))
 	}
-	return []*engine.RewindPlan{plan}, nil
+	return []*engine.RewindPlan{plan}, err
 }
 
 func pipelinesText(names []string) string {
