@@ -55,50 +55,11 @@ func (f *folder) rotations(path string, is func(base, name string) (string, bool
 	}
 	base := filepath.Base(path)
 	slices.SortStableFunc(found, func(a, b sibling) int { return older(base, a, b) })
-	if countersRise(path, found) {
+	if n, several := numberedOf(path, found); several && n.rise() {
 		slices.Reverse(found) // for equal times
-		slices.SortStableFunc(found, func(a, b sibling) int { return a.info.ModTime().Compare(b.info.ModTime()) })
+		slices.SortStableFunc(found, byTime)
 	}
 	return found
-}
-
-// countersRise reports whether rotation gives each file the next number, instead of shifting the numbers as logrotate
-// does. The files are rotations of log, sorted by older.
-func countersRise(log string, files []sibling) bool {
-	base := filepath.Base(log)
-	files = slices.DeleteFunc(slices.Clone(files), func(s sibling) bool {
-		added, _ := laterNameOf(base, filepath.Base(s.path))
-		return !counted(added)
-	})
-	if len(files) == 0 {
-		return false
-	}
-	high, low := files[0], files[len(files)-1]
-	newest, err := os.Stat(log)
-	switch {
-	case older(base, high, low) == 0 || !low.info.ModTime().Before(high.info.ModTime()):
-		return false
-	case err == nil && newest.Size() > 0 && !newest.ModTime().After(low.info.ModTime()):
-		return false // the files were copied by name, and have the times of that
-	case isCompressedName(low.path):
-		return true
-	case isCompressedName(high.path):
-		return false // it may have the time of its compression
-	}
-	return high.isCopyWithItsTime() || birthTimeAt(low.path) <= birthTimeAt(high.path) // or a writer has kept the older file open
-}
-
-// isCopyWithItsTime reports whether the file was created after it was last modified, as by cp -p.
-func (s sibling) isCopyWithItsTime() bool { return birthTimeAt(s.path) > s.info.ModTime().UnixMicro() }
-
-// birthTimeAt returns when the file at path was created, or 0 if that is unknown.
-func birthTimeAt(path string) int64 {
-	in, err := openInput(path)
-	if err != nil {
-		return 0
-	}
-	defer in.Close()
-	return in.birthTime
 }
 
 // rotatedNames returns the sorted names of those files.
@@ -158,8 +119,10 @@ func older(base string, a, b sibling) int {
 	if counted(x) && counted(y) {
 		return cmp.Or(len(y)-len(x), strings.Compare(y, x))
 	}
-	return cmp.Or(a.info.ModTime().Compare(b.info.ModTime()), strings.Compare(x, y))
+	return cmp.Or(byTime(a, b), strings.Compare(x, y))
 }
+
+func byTime(a, b sibling) int { return a.info.ModTime().Compare(b.info.ModTime()) }
 
 // counted reports whether a rotation suffix is a counter rather than a date.
 func counted(added string) bool {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
@@ -49,32 +48,6 @@ func (s *source) putRotatedFirst(ids []string) {
 		for i, place := range slices.Sorted(slices.Values(byAge)) {
 			ids[place] = byName[byAge[i]]
 		}
-	}
-}
-
-// hidesOrder reports whether the numbered rotations of a log have all got new times, as a copy of their folder gives
-// them, so that they do not show whether the numbers shift or rise. found is the one that was read as id.
-func (f *folder) hidesOrder(log, found string, id identity) bool {
-	base := filepath.Base(log)
-	files := slices.DeleteFunc(f.rotations(log, rotationOf), func(s sibling) bool {
-		added, _ := rotationOf(base, filepath.Base(s.path))
-		return !counted(added)
-	})
-	slices.SortStableFunc(files, func(a, b sibling) int { return older(base, a, b) })
-	i := slices.IndexFunc(files, func(s sibling) bool { return s.path == found })
-	if i < 0 || slices.ContainsFunc(files, func(s sibling) bool { return s.info.ModTime().UnixMicro() <= id.mtime }) {
-		return false
-	}
-	if own := files[i].info; inodeOf(own) == id.inode && own.Size() > id.read || inodeOf(own) != id.inode && files[i].isCopyWithItsTime() {
-		return false // it has the time of its last row
-	}
-	return older(base, files[0], files[i]) != 0 || countersRise(log, files)
-}
-
-func hiddenOrderError(found string) error {
-	return &connectors.SetupError{
-		Problem: "it was rotated to " + found + ", and all its rotated files have new times, so nothing tells which of them are unread",
-		Fix:     "give the rotated files times in the order in which they were written, for example with touch, and run once with --accept-gap",
 	}
 }
 

@@ -28,6 +28,17 @@ func (r *runs) wantRun(want string) {
 	}
 }
 
+func (r *runs) wantHiddenOrder() {
+	r.t.Helper()
+	s := r.source(false)
+	defer s.Close()
+	splits, err := s.Splits(r.t.Context())
+	r.must(err)
+	if _, err := s.Open(r.t.Context(), splits[0], r.committed[splits[0].ID]); !strings.Contains(fmt.Sprint(err), "nothing tells which of them are unread") {
+		r.t.Fatalf("the run is not stopped: %v", err)
+	}
+}
+
 // Every lower number counted as newer, so old files were read again, and new ones were missed.
 func TestRotationToRisingNumbers(t *testing.T) {
 	for _, compressed := range []bool{false, true} {
@@ -104,18 +115,109 @@ func TestRotatedFilesWithNewTimes(t *testing.T) {
 	r.writeAt(10, "app.log", "b")
 	r.date(11, "app.log.1")
 	r.date(12, "app.log.2")
-	s := r.source(false)
-	defer s.Close()
-	splits, err := s.Splits(t.Context())
-	r.must(err)
-	if _, err := s.Open(t.Context(), splits[0], r.committed[splits[0].ID]); !strings.Contains(fmt.Sprint(err), "nothing tells which of them are unread") {
-		t.Fatal(err)
-	}
+	r.wantHiddenOrder()
 	r.date(13, "app.log.1")
 	r.acceptGap = true
 	r.wantRun("b")
 	r.acceptGap = false
 	r.wantRun("")
+}
+
+// New times suggested that rising numbers shift, and an old file was read again.
+func TestRisingNumbersWithNewTimes(t *testing.T) {
+	for name, order := range map[string][]string{"by name": {"app.log", "app.log.1", "app.log.2"}, "as if shifted": {"app.log.2", "app.log.1", "app.log"}} {
+		for _, copied := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", copied ", copied), func(t *testing.T) {
+				r := newRuns(t, "app.log")
+				r.writeAt(0, "app.log.1", "old")
+				r.writeAt(1, "app.log", "a")
+				r.wantRun("a")
+				r.rename("app.log", "app.log.2")
+				r.write("app.log", "b")
+				for i, name := range order {
+					if copied {
+						r.rename(name, "original of "+name)
+						r.copyTruncate("original of "+name, name)
+					}
+					r.later(name, time.Duration(i+1)*time.Minute)
+				}
+				r.wantHiddenOrder()
+				for i, name := range []string{"app.log.1", "app.log.2", "app.log"} {
+					r.date(10+i, name)
+				}
+				r.acceptGap = true
+				r.wantRun("b")
+				r.acceptGap = false
+				r.wantRun("")
+			})
+		}
+	}
+}
+
+// Rotation itself gives the files new times, if it copies or compresses them.
+func TestShiftedNumbersWithNewTimes(t *testing.T) {
+	for _, compressed := range []bool{false, true} {
+		r := newRuns(t, "app.log")
+		if birthTimeAt(r.dir) == 0 {
+			t.Skip("the file system has no creation times")
+		}
+		r.writeAt(0, "app.log", "a")
+		r.wantRun("a")
+		for i, line := range []string{"b", "c"} {
+			name := fmt.Sprint("app.log.", 2-i)
+			if compressed {
+				r.rename("app.log", name)
+				r.compress(name)
+				name += ".gz"
+			} else {
+				r.copyTruncate("app.log", name)
+			}
+			r.later(name, time.Duration(i+1)*time.Minute)
+			r.write("app.log", line)
+		}
+		r.wantRun("b c")
+	}
+}
+
+// Once compression was turned on, rising numbers were taken to shift: old files were read again, and a new one was missed.
+func TestRisingNumbersThatBeginToBeCompressed(t *testing.T) {
+	for _, c := range []struct {
+		plain, read int // the highest uncompressed number, and the number of the file that was read
+		stops       bool
+	}{{1, 1, true}, {1, 2, true}, {2, 2, false}, {2, 3, false}} {
+		r := newRuns(t, "app.log")
+		for number := 1; number <= c.read+1; number++ {
+			name := fmt.Sprint("app.log.", number)
+			if r.writeAt(number, "app.log", name); number == c.read {
+				r.wantRun(name)
+			}
+			if r.rename("app.log", name); number > c.plain {
+				r.compress(name)
+			}
+		}
+		r.writeAt(9, "app.log", "newest")
+		if c.stops { // the compressed files could as well be older ones with the times of their compression
+			r.wantHiddenOrder()
+			r.compress("app.log.1")
+			r.acceptGap = true
+		}
+		r.wantRun(fmt.Sprint("app.log.", c.read+1, " newest"))
+	}
+}
+
+func TestReadFileWithTheTimeOfItsCompression(t *testing.T) {
+	r := newRuns(t, "app.log")
+	r.writeAt(0, "app.log", "a")
+	r.wantRun("a")
+	r.rename("app.log", "app.log.1")
+	r.writeAt(1, "app.log", "b")
+	r.wantRun("b")
+	r.rename("app.log.1", "app.log.2")
+	r.compress("app.log.2")
+	r.date(2, "app.log.2.gz")
+	r.rename("app.log", "app.log.1")
+	r.writeAt(3, "app.log", "c")
+	r.wantRun("c")
 }
 
 // A copy creates the files in any order, which says nothing about their age.

@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textrows"
-	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/contract/fileline"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -105,10 +104,10 @@ func (r *reader) resume(files *folder, at position) (bool, error) {
 	if !ok && wasClosed {
 		found, ok = r.source.findClosed(files, r.path, at.file)
 	}
-	if ok && !r.finding && files.hidesOrder(r.path, found, at.file) && !connector.AcceptsGap(r.source.env) {
-		return false, cmp.Or(files.check(r.path), hiddenOrderError(found))
-	}
 	if ok {
+		if err := r.checkOrder(files, found, at.file, true); err != nil {
+			return false, err
+		}
 		return true, r.enterFound(files, found, at)
 	}
 	info, err := os.Stat(r.path)

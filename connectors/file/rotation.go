@@ -51,6 +51,9 @@ func (r *reader) leave(files *folder, cut bool) (bool, error) {
 	found, ok := files.find(r.path, at.file)
 	switch {
 	case ok && (cut || !r.reads(found)):
+		if err := r.checkOrder(files, found, at.file, false); err != nil {
+			return false, err
+		}
 		return true, r.enterFound(files, found, at) // a copy, which may have more content
 	case !cut && !r.last:
 		if r.over && at.cut > 0 { // the unterminated line may have grown
