@@ -122,6 +122,12 @@ func (m *move) fill() {
 		"quota set user/mover consumer_byte_rate=100000000")
 	rig.Must(m, "profile", "create", "old", "--brokers", strings.Join(m.source.Secure, ","), "--tls-ca", m.source.CA,
 		"--user", "mover", "--sasl-mechanism", "SCRAM-SHA-512", "--password-file", password)
+	rig.Until(m, func() error { // a JVM's first handshake can outlast a command's timeout
+		if _, said, err := rig.Millrace(m, "topic", "list", "--profile", "old"); err != nil {
+			return errors.New(said)
+		}
+		return nil
+	})
 	m.must(m.source.Client().ProduceSync(m.Context(), &kgo.Record{Topic: "history"}, &kgo.Record{Topic: "history"}).FirstErr())
 	m.from.writeRows(m.T, kgo.ProducerBatchCompression(kgo.GzipCompression())) // the codec that every client has
 	m.to.records = m.from.records
