@@ -15,8 +15,7 @@ func (s *site) expectLosses(want ...string) {
 	s.t.Helper()
 	observer := Observe("p")
 	testwait.For(s.t, func() error {
-		o, err := observer.Overview(s.t.Context(), s.cluster)
-		s.must(err)
+		o := s.overviewOnceKnown(observer)
 		var got []string
 		for _, l := range o.Losses {
 			got = append(got, fmt.Sprint(l.Node, " ", l.Kind, " ", l.Rows))

@@ -19,9 +19,7 @@ import (
 func (s *site) awaitOverview(from *Observer, what string, holds func(Overview) bool) (o Overview) {
 	s.t.Helper()
 	testwait.Until(s.t, what, func() bool {
-		var err error
-		o, err = from.Overview(s.t.Context(), s.cluster)
-		s.must(err)
+		o = s.overviewOnceKnown(from)
 		return holds(o)
 	})
 	return o
@@ -173,4 +171,16 @@ func TestOverviewAndReadsOfSeveralShards(t *testing.T) {
 		thaw()
 		s.awaitOverview(observer, "the pipeline to go on", func(o Overview) bool { return o.Awaited == nil && o.Lag.Rows == 0 })
 	})
+}
+
+// overviewOnceKnown waits for the pipeline's first worker to record itself, which site.start does not.
+func (s *site) overviewOnceKnown(from *Observer) (o Overview) {
+	s.t.Helper()
+	var err error
+	testwait.Until(s.t, "a known pipeline", func() bool {
+		o, err = from.Overview(s.t.Context(), s.cluster)
+		return !errors.Is(err, ErrUnknownPipeline)
+	})
+	s.must(err)
+	return o
 }

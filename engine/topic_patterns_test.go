@@ -351,8 +351,7 @@ func (s *site) awaitLoss(want ...string) (text string) {
 	s.t.Helper()
 	observer := Observe("p")
 	testwait.For(s.t, func() error {
-		o, err := observer.Overview(s.t.Context(), s.cluster)
-		s.must(err)
+		o := s.overviewOnceKnown(observer)
 		if len(o.Losses) == 0 || !slices.ContainsFunc(want, func(part string) bool { return strings.Contains(o.Losses[0].String(), part) }) {
 			return fmt.Errorf("the losses are %v, want %q", o.Losses, want)
 		}
