@@ -98,16 +98,14 @@ func (n numberedFiles) allHaveNewTimes(i int, id identity) bool {
 }
 
 // shiftedInPlace reports whether rotation itself explains the new time of the file with the highest number, which was
-// read as id. Rotation has then copied or compressed that file, and nobody has copied the folder.
+// read as id: rotation has copied that file and truncated the log. Compression is no such proof, since compressed files
+// with rising numbers look the same after a copy.
 func (n numberedFiles) shiftedInPlace(id identity) bool {
 	if inodeOf(n.high.info) == id.inode || byTime(n.high, n.low) >= 0 && !n.mayHaveTimeOfCompression() {
 		return false
 	}
-	if log, err := os.Stat(n.log); err == nil && inodeOf(log) == id.inode && !isReused(n.log, id) {
-		return true // copied and truncated
-	}
-	folder := birthTimeAt(filepath.Dir(n.log))
-	return isCompressedName(n.high.path) && folder != 0 && folder <= id.birthTime
+	log, err := os.Stat(n.log)
+	return err == nil && inodeOf(log) == id.inode && !isReused(n.log, id)
 }
 
 // hasTimeOfLastRow reports whether a write explains the new time of the file that was read as id.
@@ -121,7 +119,7 @@ func (s sibling) hasTimeOfLastRow(id identity) bool {
 // isCopyWithItsTime reports whether the file was created after it was last modified, as by cp -p.
 func (s sibling) isCopyWithItsTime() bool { return birthTimeAt(s.path) > s.info.ModTime().UnixMicro() }
 
-// birthTimeAt returns when the file or folder at path was created, or 0 if that is unknown.
+// birthTimeAt returns when the file at path was created, or 0 if that is unknown.
 func birthTimeAt(path string) int64 {
 	f, err := vfs.OpenShared(path, os.O_RDONLY|openNow)
 	if err != nil {

@@ -154,28 +154,54 @@ func TestRisingNumbersWithNewTimes(t *testing.T) {
 	}
 }
 
-// Rotation itself gives the files new times, if it copies or compresses them.
+// Rotation itself gives the files new times, if it copies them.
 func TestShiftedNumbersWithNewTimes(t *testing.T) {
-	for _, compressed := range []bool{false, true} {
+	r := newRuns(t, "app.log")
+	r.writeAt(0, "app.log", "a")
+	r.wantRun("a")
+	for i, line := range []string{"b", "c"} {
+		name := fmt.Sprint("app.log.", 2-i)
+		r.copyTruncate("app.log", name)
+		r.later(name, time.Duration(i+1)*time.Minute)
+		r.write("app.log", line)
+	}
+	r.wantRun("b c")
+}
+
+// These two histories leave the same names and times: the other file is unread if the numbers shift, and old if they rise.
+func TestCompressedFilesWithNewTimes(t *testing.T) {
+	for _, c := range []struct {
+		rising bool
+		order  []string // in which the files were written
+		want   string
+	}{
+		{false, []string{"app.log.2.gz", "app.log.1.gz", "app.log"}, "other newest"},
+		{true, []string{"app.log.1.gz", "app.log.2.gz", "app.log"}, "newest"},
+	} {
 		r := newRuns(t, "app.log")
-		if birthTimeAt(r.dir) == 0 {
-			t.Skip("the file system has no creation times")
+		r.writeAt(1, "app.log", "a")
+		if c.rising {
+			r.writeAt(0, "app.log.1", "other")
 		}
-		r.writeAt(0, "app.log", "a")
 		r.wantRun("a")
-		for i, line := range []string{"b", "c"} {
-			name := fmt.Sprint("app.log.", 2-i)
-			if compressed {
-				r.rename("app.log", name)
-				r.compress(name)
-				name += ".gz"
-			} else {
-				r.copyTruncate("app.log", name)
-			}
-			r.later(name, time.Duration(i+1)*time.Minute)
-			r.write("app.log", line)
+		r.rename("app.log", "app.log.2")
+		if !c.rising {
+			r.write("app.log.1", "other")
 		}
-		r.wantRun("b c")
+		r.write("app.log", "newest")
+		for i, name := range []string{"app.log.2", "app.log.1"} {
+			r.compress(name)
+			r.later(name+".gz", time.Duration(i+1)*time.Minute)
+		}
+		r.later("app.log", 3*time.Minute)
+		r.wantHiddenOrder()
+		for i, name := range c.order {
+			r.date(10+i, name)
+		}
+		r.acceptGap = true
+		r.wantRun(c.want)
+		r.acceptGap = false
+		r.wantRun("")
 	}
 }
 

@@ -147,6 +147,19 @@ func (r *runs) compress(name string) {
 	r.must(os.Remove(r.file(name)))
 }
 
+// awaitTick waits until a new file is created later than the named file was modified. Within one tick of the file
+// system's clock, a copy that keeps the time looks like one that does not.
+func (r *runs) awaitTick(name string) {
+	r.t.Helper()
+	info, err := os.Stat(r.file(name))
+	r.must(err)
+	for born := int64(1); born != 0 && born <= info.ModTime().UnixMicro(); {
+		r.write("tick")
+		born = birthTimeAt(r.file("tick"))
+		r.must(os.Remove(r.file("tick")))
+	}
+}
+
 // later sets a file's time, where the test is faster than the clock of the file system.
 func (r *runs) later(name string, by time.Duration) {
 	r.t.Helper()
@@ -186,6 +199,7 @@ func TestBetweenRuns(t *testing.T) {
 		{name: "rotated three times, and compressed", first: []string{long, "b"}, change: func(r *runs) {
 			r.write("app.log", "c")
 			r.rename("app.log", "app.log.3")
+			r.awaitTick("app.log.3")
 			r.compress("app.log.3")
 			r.write("app.log.2", "d")
 			r.compress("app.log.2")
