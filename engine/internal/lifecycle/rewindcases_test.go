@@ -336,6 +336,7 @@ func TestInterruptedRewindChangesAllOrNothing(t *testing.T) {
 			if rewindUntil(m.ctx, o, minute(1), link, step) == nil && step == 1 {
 				t.Error("no attempt was killed")
 			}
+			time.Sleep(quietTime) // a plan does not wait for the markers of a commit that the killed rewind has left under way
 			if states := must(engine.PlanState(m.ctx, m.options())); states[0].Fate != engine.StateKept || states[0].Entries != keys {
 				t.Errorf("after step %d the plan is %+v", step, states)
 			}
