@@ -167,7 +167,7 @@ func afterUpgradeSteps(t *testing.T, release string) string {
 	if err := os.CopyFS(dir, os.DirFS(release)); err != nil {
 		t.Fatal(err)
 	}
-	if err := upgradesteps.ApplyToFiles(dir, "*.yaml"); err != nil {
+	if err := upgradesteps.ApplyToFiles(filepath.Base(release), dir, "*.yaml"); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -20,7 +20,7 @@ import (
 const root = "../.."
 
 // release is the commit of the previous release.
-const release = "0f1b0934"
+const release = "51778e764"
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
@@ -32,15 +32,15 @@ func TestAnswersOfTheRelease(t *testing.T) {
 	then.runAll()
 
 	now := newSession(t, commit)
-	check(t, upgradesteps.ApplyToFiles(now.tree, "pipeline.example.yaml", "examples/*/*.yaml"))
+	check(t, upgradesteps.ApplyToFiles(upgradesteps.Latest, now.tree, "pipeline.example.yaml", "examples/*/*.yaml"))
 	now.program = rig.Program(t)
 	now.goProgram = func(dir string) string { return buildWithToday(t, filepath.Join(now.tree, dir)) }
 	now.runAll()
 
+	for _, d := range allowed {
+		then.allow(d)
+	}
 	for _, name := range slices.Sorted(maps.Keys(then.outputs)) {
-		if savesWindows(name) {
-			then.allow(difference{name, withoutBound, noBound})
-		}
 		if was, is := then.outputs[name], now.outputs[name]; was != is {
 			t.Errorf("%s\nthe release, with its allowed differences, gives\n%.1500s\ntoday's program gives\n%.1500s", name, fromDifference(was, is), fromDifference(is, was))
 		}

@@ -30,7 +30,6 @@ var (
 	queryInTable = regexp.MustCompile("(?m)\\| `(SELECT .*)` \\|$")
 	outFile      = regexp.MustCompile(`--out (\S+)`)
 	yamlComment  = regexp.MustCompile(`(?m)^ *#.*\n| +#.*`)
-	nameChecksum = regexp.MustCompile(`_query_\w+`)
 	tableHeader  = regexp.MustCompile(`^([a-z]\w*\s)+$`)
 	testDuration = regexp.MustCompile(` *\([\d.]+[µm]?s\)`)
 )
@@ -103,10 +102,6 @@ func (s *session) runQueries() {
 		}
 		if strings.Contains(command, "--as-pipeline") {
 			out = yamlComment.ReplaceAllString(out, "")
-			out = longestRow.ReplaceAllString(out, "")
-		}
-		if savesWindows(command) {
-			out = nameChecksum.ReplaceAllString(out, "")
 		}
 		s.outputs[command] = out
 	}

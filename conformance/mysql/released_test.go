@@ -110,7 +110,7 @@ func (r *releasedBank) apply(step int) {
 
 // run starts a worker that reaches the bank at an address. The log records the path of its file, which must not be a developer's.
 func (r *releasedBank) run(program, address string) *rig.Process {
-	text, err := upgradesteps.Apply(r.read(filepath.Join(r.release, "changefeed.yaml")))
+	text, err := upgradesteps.Apply(filepath.Base(r.release), r.read(filepath.Join(r.release, "changefeed.yaml")))
 	r.check(err)
 	pipeline := rig.WriteFile(r.T, "changefeed.yaml", text)
 	return rig.Start(r.T, "millrace", func() *exec.Cmd {

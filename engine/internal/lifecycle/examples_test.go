@@ -53,7 +53,7 @@ func drawExample(path string, workers int, random *rand.Rand) scenario {
 		endless: true, tasks: 2, statePartitions: 4, workers: workers, pace: 200 * time.Millisecond, seed: random.Uint64(),
 		text: strings.ReplaceAll(fileSource.ReplaceAllString(text, "  $1:\n    topic: $1"), "format: jsonl", "format: json"),
 	}
-	p.text = must(upgradesteps.Apply(p.text)) // the rows are ahead of virtual time, and the clock must close the last results
+	p.text = must(upgradesteps.Apply("v0.3.0", p.text)) // the rows are ahead of virtual time, and the clock must close the last results
 	graph := must(p.parse())
 	var tables, streams arrive
 	for _, match := range fileSource.FindAllStringSubmatch(text, -1) {

@@ -14,21 +14,24 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
+// Latest names the last release. Its files already state the options of event time and `changes` that all earlier releases supplied.
+const Latest = "v0.4.0"
+
 // insertion is text to put before a character of the file, which is counted from 1.
 type insertion struct {
 	line, column int
 	text         string
 }
 
-// Apply returns a pipeline file that states the options of event time and `changes` which releases up to v0.3.0 supplied. It only inserts
-// text, so that tests can edit the result as they would the original.
-func Apply(pipeline string) (string, error) {
+// Apply returns a release's pipeline file after the steps of all later releases. It only inserts text, so that tests can
+// edit the result as they would the original.
+func Apply(release, pipeline string) (string, error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(pipeline), &document); err != nil || len(document.Content) == 0 {
 		return pipeline, err
 	}
 	var all []insertion
-	if sources := value(document.Content[0], "sources"); sources != nil {
+	if sources := value(document.Content[0], "sources"); sources != nil && release != Latest {
 		for i := 1; i < len(sources.Content); i += 2 {
 			all = slices.Concat(all, stepsOf(sources.Content[i]), changesOf(sources.Content[i], sources))
 		}
@@ -42,15 +45,15 @@ func Apply(pipeline string) (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// ApplyToFiles rewrites the files in a directory that match any of the patterns.
-func ApplyToFiles(dir string, patterns ...string) error {
+// ApplyToFiles rewrites a release's files in a directory that match any of the patterns.
+func ApplyToFiles(release, dir string, patterns ...string) error {
 	for _, pattern := range patterns {
 		names, err := fs.Glob(os.DirFS(dir), pattern)
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
-			if err := applyToFile(filepath.Join(dir, name)); err != nil {
+			if err := applyToFile(release, filepath.Join(dir, name)); err != nil {
 				return fmt.Errorf("apply the upgrade steps to %s: %w", name, err)
 			}
 		}
@@ -58,12 +61,12 @@ func ApplyToFiles(dir string, patterns ...string) error {
 	return nil
 }
 
-func applyToFile(path string) error {
+func applyToFile(release, path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	upgraded, err := Apply(string(text))
+	upgraded, err := Apply(release, string(text))
 	if err != nil {
 		return err
 	}

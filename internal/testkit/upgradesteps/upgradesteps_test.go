@@ -3,7 +3,7 @@ package upgradesteps
 import "testing"
 
 func TestApplyStatesTheFormerDefaults(t *testing.T) {
-	got, err := Apply(`sources:
+	got, err := Apply("v0.3.0", `sources:
   short: {topic: a, event_time: at}
   block:
     topic: b
@@ -47,5 +47,12 @@ func TestApplyStatesTheFormerDefaults(t *testing.T) {
 `
 	if got != want || err != nil {
 		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	}
+}
+
+func TestApplyKeepsTheCorrectedWindowsOfTheLatestRelease(t *testing.T) {
+	const pipeline = "sources:\n  short: {topic: a, event_time: at}\n"
+	if got, err := Apply(Latest, pipeline); got != pipeline || err != nil {
+		t.Errorf("got %v and\n%s", err, got)
 	}
 }
