@@ -44,6 +44,8 @@ func TestKeepState(t *testing.T) {
 	t.Run("unbounded", r.keepUnbounded)
 	t.Run("unbounded-chain", r.keepUnboundedChain)
 	t.Run("corrected", r.keepCorrected)
+	t.Run("expiring", r.keepExpiring)
+	t.Run("positions", r.keepPositions)
 	t.Run("rules", r.keepRules)
 	t.Run("carried-rules", r.keepCarriedRules)
 	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
