@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 	"strings"
 
@@ -148,20 +149,31 @@ func eachElement(array []byte, do func([]byte) error) error {
 	return nil
 }
 
+// members yields the names and values of a valid value, if it is an object. A name is valid until the next.
+func members(object []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		if len(object) == 0 || object[0] != '{' {
+			return
+		}
+		name := make([]byte, 0, 64)
+		for p := jsonscan.SkipSpace(object, 1); p < len(object)-1; {
+			name, p, _ = jsonscan.Unescape(name[:0], object, p+1)
+			p = skipPunctuation(object, p)
+			end, _ := jsonscan.SkipValue(object, p)
+			if !yield(name, object[p:end]) {
+				return
+			}
+			p = skipPunctuation(object, end)
+		}
+	}
+}
+
 // member returns a member of a valid value, or nil.
 func member(object []byte, name string) []byte {
-	if len(object) == 0 || object[0] != '{' {
-		return nil
-	}
-	var key []byte
-	for p := jsonscan.SkipSpace(object, 1); p < len(object)-1; {
-		key, p, _ = jsonscan.Unescape(key[:0], object, p+1)
-		p = skipPunctuation(object, p)
-		end, _ := jsonscan.SkipValue(object, p)
+	for key, value := range members(object) {
 		if string(key) == name {
-			return object[p:end]
+			return value
 		}
-		p = skipPunctuation(object, end)
 	}
 	return nil
 }

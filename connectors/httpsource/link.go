@@ -18,21 +18,27 @@ var (
 	parameterForm = regexp.MustCompile(parameterSyntax)
 )
 
-// nextPage returns the target of the link with rel="next", or nil. It must have the origin of page,
-// since it gets the same credentials.
+var errOtherOrigin = &connectors.SetupError{Problem: "the link to the next page leads to another scheme, host or port", Fix: "write `url` with the address that the server has in its links, or ask for the pages by a parameter with `next_page`"}
+
+// nextPage returns the target of the link with rel="next", or nil.
 func nextPage(page *url.URL, headers []string) (*url.URL, error) {
 	for _, link := range linkForm.FindAllStringSubmatch(strings.Join(headers, ","), -1) {
-		if !isNext(link[2]) {
-			continue
+		if isNext(link[2]) {
+			return resolve(page, link[1])
 		}
-		next, err := page.Parse(link[1])
-		if err != nil || origin(next) != origin(page) {
-			return nil, &connectors.SetupError{Problem: "the link to the next page leads to another scheme, host or port", Fix: "write `url` with the address that the server has in its links"}
-		}
-		next.User = page.User
-		return next, nil
 	}
 	return nil, nil
+}
+
+// resolve returns the target of a link. It must have the origin of page, since it gets the same credentials.
+func resolve(page *url.URL, link string) (*url.URL, error) {
+	next, err := page.Parse(link)
+	if err != nil || origin(next) != origin(page) {
+		return nil, errOtherOrigin
+	}
+	next.User = page.User
+	next.RawQuery = strings.ReplaceAll(next.RawQuery, " ", "%20") // Parse keeps spaces, which a request cannot have
+	return next, nil
 }
 
 func isNext(parameters string) bool {

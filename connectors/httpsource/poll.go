@@ -2,6 +2,7 @@ package httpsource
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -42,6 +43,7 @@ var pollSpec = &connectors.SourceSpec{
 	Fields: slices.Concat(remoteFields, []spec.Field{
 		{Name: "every", Type: spec.Duration, Default: "1m", Min: "10ms", Doc: "the time from the start of one poll to the next"},
 		{Name: "rows", Type: spec.String, Example: "data.items", Doc: "the member of a JSON page that lists the rows; `data.items` is a member of a member"},
+		pagingField,
 		{Name: "changes", Type: spec.Enum, Values: []string{"inserts"}, Doc: "required without the key `table`: every row of every poll is a new row"},
 		{Name: "timeout", Type: spec.Duration, Default: "1m", Min: "100ms", Doc: "how long one page may take"},
 		{Name: "max_size", Type: spec.Size, Default: "64MiB", Min: "1KiB", Doc: "the most that all pages of a poll may hold together"},
@@ -60,6 +62,8 @@ var pollSpec = &connectors.SourceSpec{
 type poller struct {
 	remote
 	body           *bodyFormat
+	list           string // the member that lists the rows, by `rows` here or in the format
+	paging         paging
 	every, timeout time.Duration
 	maxSize        int64
 	table          bool
@@ -75,10 +79,11 @@ type validator struct {
 type poll struct {
 	rows []connectors.IntakeRecord
 	// etag is set only if there is one page: that the first is unchanged says nothing of the others.
-	etag      string
-	unchanged bool // the only page is that of the last poll
-	size      int64
-	at        time.Time
+	etag       string
+	unchanged  bool // the only page is that of the last poll
+	incomplete bool // rows may have moved between the pages of a table
+	size       int64
+	at         time.Time
 }
 
 func planPoll(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
@@ -90,6 +95,10 @@ func planPoll(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
 	if p.body, err = planBody(in, maxPollRows); err != nil {
 		return nil, err
 	}
+	if p.paging, err = planPaging(cfg.Get("next_page"), p.body.isJSON()); err != nil {
+		return nil, err
+	}
+	p.list = cmp.Or(cfg.Get("rows").Text, in.Format.Config.Values["rows"].Text)
 	if in.Table {
 		return p.planTable(in)
 	}
@@ -111,7 +120,11 @@ func (p *poller) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	defer s.close()
-	_, err = p.fetchPage(ctx, s, p.url(), validator{}, &poll{})
+	got := &poll{}
+	a, err := p.fetchPage(ctx, s, p.url(), "", got)
+	if err == nil {
+		_, err = (&walk{poller: p, session: s, got: got}).add(ctx, a)
+	}
 	return err
 }
 
@@ -159,58 +172,51 @@ func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(
 
 // fetch returns all pages, or an error if any of them fails.
 func (p *poller) fetch(ctx context.Context, s *session, known validator) (*poll, error) {
-	got, seen := &poll{at: time.Now()}, map[string]bool{}
-	for page := p.url(); page != nil; known = (validator{}) {
-		if seen[page.String()] {
-			return nil, &connectors.SetupError{
-				Problem: fmt.Sprintf("the Link header of page %d names that page or an earlier one as the next", len(seen)), Fix: `have the server leave out rel="next" on the last page`}
-		}
-		if len(seen) == maxPages {
-			return nil, &connectors.SetupError{Problem: fmt.Sprintf("the links to the next page have not ended after %d pages", len(seen)), Fix: "ask for larger pages, or fewer rows, in `url`"}
-		}
-		seen[page.String()] = true
-		var err error
-		if page, err = p.fetchPage(ctx, s, page, known, got); err != nil {
+	got, sent := &poll{at: time.Now()}, known.etag
+	if known.local {
+		sent = ""
+	}
+	first, err := p.fetchPage(ctx, s, p.url(), sent, got)
+	if err != nil {
+		return nil, err
+	}
+	if first != nil {
+		if err := (&walk{poller: p, session: s, got: got}).from(ctx, first); err != nil {
 			return nil, err
 		}
 	}
-	if len(seen) > 1 {
-		got.etag = ""
+	if first == nil || got.etag != "" && got.etag == known.etag && known.local {
+		return &poll{at: got.at, etag: known.etag, unchanged: true}, nil
 	}
 	return got, nil
 }
 
-// fetchPage adds a page to got, and returns the next one's URL, if any.
-func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, known validator, got *poll) (next *url.URL, err error) {
+// fetchPage adds the rows of a page to got. It returns nil if the page still has the given ETag, and is still the only one.
+func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, etag string, got *poll) (*answer, error) {
 	ctx, cancel := netconf.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	header := http.Header{}
-	if known.etag != "" && !known.local {
-		header.Set("If-None-Match", known.etag)
+	if etag != "" {
+		header.Set("If-None-Match", etag)
 	}
 	response, err := s.get(ctx, page, header)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	if next, err = nextPage(page, response.Header.Values("Link")); err != nil {
-		return nil, err
-	}
-	notModified := response.StatusCode == http.StatusNotModified
-	switch {
-	case known.etag == "":
-	case next == nil && (notModified || known.local && response.Header.Get("ETag") == known.etag):
-		got.unchanged, got.etag = true, known.etag
-		return nil, nil
-	case notModified: // the list has grown beyond its first page, whose rows the poll needs too
-		return p.fetchPage(ctx, s, page, validator{}, got)
+	if etag != "" && response.StatusCode == http.StatusNotModified {
+		if next, err := nextPage(page, response.Header.Values("Link")); next == nil && err == nil || p.paging.way == onePage {
+			return nil, nil
+		}
+		return p.fetchPage(ctx, s, page, "", got) // the list has grown beyond its first page, whose rows the poll needs too
 	}
 	body, err := readAtMost(response.Body, p.maxSize-got.size)
 	if err != nil && !errors.Is(err, errTooLarge) {
 		return nil, netconf.Failure(err)
 	}
+	before := len(got.rows)
 	if err == nil {
-		err = p.addPage(got, body)
+		body, err = p.addPage(got, body)
 	}
 	switch {
 	case errors.Is(err, errTooLarge):
@@ -218,23 +224,23 @@ func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, known
 	case err != nil:
 		return nil, &connectors.SetupError{Problem: "a page cannot be read: " + err.Error(), Fix: "check `url`, `format` and `rows`"}
 	}
-	got.etag = response.Header.Get("ETag")
-	return next, nil
+	return p.readAnswer(page, response.Header, body, got.rows[before:]), nil
 }
 
-func (p *poller) addPage(got *poll, body []byte) (err error) {
+// addPage returns the body as text.
+func (p *poller) addPage(got *poll, body []byte) (_ []byte, err error) {
 	if body, err = unpack(body, p.maxSize-got.size); err != nil {
-		return err
+		return nil, err
 	}
 	got.size += int64(len(body))
 	if body, err = p.body.decode(body); err != nil {
-		return err
+		return nil, err
 	}
 	if p.table && len(bytes.TrimSpace(body)) == 0 {
-		return errors.New("it is empty, whereas an empty table is [] or a line of column names")
+		return nil, errors.New("it is empty, whereas an empty table is [] or a line of column names")
 	}
 	got.rows, err = p.body.split(got.rows, body)
-	return err
+	return body, err
 }
 
 // unpack decompresses a page that is a compressed file, such as rates.csv.gz.

@@ -79,8 +79,9 @@ type session struct {
 	client *http.Client
 	health connectors.Health
 
-	worked   bool // a request has succeeded
-	failures int  // since the last success
+	worked   bool   // a request has succeeded
+	failures int    // since the last success
+	harmless string // a member that looks like a sign of more pages, but has led to none
 }
 
 // open returns a session, which the caller must close.
@@ -109,6 +110,7 @@ func (s *session) get(ctx context.Context, u *url.URL, header http.Header) (*htt
 
 // busyError is an answer after which a request should be repeated.
 type busyError struct {
+	status  int
 	problem string
 	after   time.Duration // its Retry-After, if any
 }
@@ -121,7 +123,7 @@ func (r remote) statusError(response *http.Response) error {
 	problem := fmt.Sprintf("the server answers %d %s", status, http.StatusText(status))
 	switch {
 	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500:
-		return connectors.Transient(&busyError{problem, netconf.RetryAfter(response.Header.Get("Retry-After"), time.Now())})
+		return connectors.Transient(&busyError{status, problem, netconf.RetryAfter(response.Header.Get("Retry-After"), time.Now())})
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return netconf.Refusal(r.request, &connectors.SetupError{Problem: problem, Fix: "check the credentials in `url` and `headers`"})
 	case status/100 == 3:

@@ -50,6 +50,7 @@ func (p *poller) planTable(in connectors.SourceInput) (*connectors.SourcePlan, e
 //  1. A reading begins only once all pages have arrived, so a failed page changes nothing.
 //  2. A poll with the same rows as the last one is not read.
 //  3. A reading in which a row fails deletes no key, since it may be that row's. One without a good row is not completed.
+//  4. Nor does a reading delete a key if rows may have moved between its pages.
 type tableSource struct {
 	*poller
 	env  connectors.Env
@@ -124,6 +125,9 @@ func (p *poll) position() []byte {
 		for _, b := range [...][]byte{sizes, row.Head, row.Value} {
 			_, _ = h.Write(b)
 		}
+	}
+	if p.incomplete { // so that a complete poll of the same rows is read, and deletes the others
+		_, _ = h.Write([]byte{0})
 	}
 	return h.Sum(nil)
 }

@@ -126,7 +126,10 @@ func (r *tableReader) finish() {
 	} else {
 		r.next = r.seen
 		r.out.Complete = r.pos.Reading
-		r.out.KeepsMissing = r.decoded < r.row
+		r.out.KeepsMissing = r.decoded < r.row || r.poll.incomplete
+		if r.poll.incomplete {
+			r.out.Warning = "the pages have fewer different rows than the server's total, so the table loses no key until a poll has them all"
+		}
 		r.out.AtEnd = true
 	}
 	r.poll = nil
