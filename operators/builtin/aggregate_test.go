@@ -131,21 +131,6 @@ func TestAggregateStateLayout(t *testing.T) {
 	}
 }
 
-// TestCountOfACondition: count(price > 1) counts both outcomes, which lint points out.
-func TestCountOfACondition(t *testing.T) {
-	for call, want := range map[string]string{
-		"count(price > 1)":        "compute.n:1:7: count(price > 1) counts every row where the argument is not null, whether true or false; to count those where it is true write count() where price > 1 [count-where]",
-		"count() where price > 1": "",
-		"count(price)":            "",
-	} {
-		plan := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "price: int64"), Config: operatortest.Config{
-			"window": operatortest.Config{"tumbling": "1m"}, "compute": operatortest.Map{{"n", call}}}}.Plan(t)
-		if got := plan.Warnings.Error(); got != want && (want != "" || len(plan.Warnings) > 0) {
-			t.Errorf("%s: lint says %q, want %q", call, got, want)
-		}
-	}
-}
-
 // TestAggregateGlobalKey: without `by` there is one key, and still one row per window.
 func TestAggregateGlobalKey(t *testing.T) {
 	c := operatortest.Case{

@@ -10,7 +10,7 @@ import (
 // Count is the count function.
 var Count = &Function{
 	Name: "count",
-	Doc:  "the number of rows; with an argument, the number of rows where it is not null",
+	Doc:  "the number of rows; with an argument, the number of rows where it is not null. The argument cannot be a condition: write `count() where status >= 500`",
 	plan: func(columnar.Type) (*Plan, error) {
 		return &Plan{
 			Result: columnar.Type{Kind: columnar.Int64},

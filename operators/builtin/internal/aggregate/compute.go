@@ -3,6 +3,7 @@ package aggregate
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -214,10 +215,8 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 			return specErr
 		}
 	}
-	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && parsed.Where.Text == "" {
-		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts every row where the argument is not null, whether true or false", args[0].Text)
-		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].Text)
-		c.warnings = append(c.warnings, w)
+	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && !trueOrNil.MatchString(args[0].Text) {
+		return countOfCondition(e.Value, parsed)
 	}
 	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f.TakesConstant() && f != aggfunc.PercentileDisc && percent >= 0.5 && percent < 1 {
 		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].Text)
@@ -238,6 +237,21 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		c.columns[len(c.columns)-1].Type.Nullable = true
 	}
 	return nil
+}
+
+// trueOrNil matches the arguments that are never false, which count treats as their writer expects.
+var trueOrNil = regexp.MustCompile(`^[^?]*\?\s*(true\s*:\s*nil|nil\s*:\s*true)\s*$`)
+
+// countOfCondition refuses count(condition), which would also count the rows where the condition is false.
+func countOfCondition(v spec.Value, parsed *expr.Call) error {
+	arg := parsed.Args[0]
+	condition := arg.Text
+	if parsed.Where.Text != "" {
+		condition = fmt.Sprintf("(%s) and (%s)", arg.Text, parsed.Where.Text)
+	}
+	e := spec.Errorf(v.At(arg.From), "count-where", "count(%s) would count every row where the condition is not null, whether true or false", arg.Text)
+	e.Hint = fmt.Sprintf("write (count() where %s) for the rows where it is true, or count(int(%s)) for both", condition, arg.Text)
+	return e
 }
 
 func argumentCount(n int) string {
