@@ -13,6 +13,9 @@ import (
 	"github.com/millrace/millrace/internal/schemas/protoschema"
 )
 
+// minTag is the lowest tag of a field.
+const minTag = 1 << 3
+
 var errIndexes = errors.New("the message indexes after the schema's ID are malformed")
 
 // file is a parsed schema.
@@ -24,6 +27,8 @@ type file struct {
 	// The last answer of named. Most topics hold one kind of message.
 	lastIndexes string
 	last        *message
+
+	unindexed *message // of the payloads without indexes, once open has met one
 }
 
 func parse(s *codec.Schema) (*file, error) {
@@ -72,6 +77,39 @@ func (m *message) is(name string) bool {
 	return name == "" || full == strings.TrimPrefix(name, ".") || full == string(m.ParentFile().Package())+"."+name
 }
 
+// open returns the message of a payload, and its content. Some clients, such as @kafkajs/confluent-schema-registry, write no
+// indexes. Their payload is the message of the given name, or the first, provided that its fields are that message's.
+//
+// Indexes that name a message always prevail. A tag is at least minTag, so it can pass for their count only in a schema that nests four messages.
+func (f *file) open(payload []byte, name string) (*message, []byte, error) {
+	m, content, err := f.named(payload)
+	if err != errIndexes {
+		return m, content, err
+	}
+	if f.unindexed == nil {
+		if f.unindexed, err = f.find(name); err != nil {
+			return nil, nil, err
+		}
+	}
+	if !f.unindexed.hasFieldsOf(payload) {
+		return nil, nil, fmt.Errorf("%w; nor is the record a %s without indexes, so if its writer omits them, set the format's option `message`", errIndexes, f.unindexed.FullName())
+	}
+	return f.unindexed, payload, nil
+}
+
+// hasFieldsOf reports whether m declares each field of some content, with that wire type.
+func (m *message) hasFieldsOf(content []byte) bool {
+	for len(content) > 0 {
+		number, wire, size := protowire.ConsumeField(content)
+		d := m.Fields().ByNumber(number)
+		if size < 0 || d == nil || wire != m.fields[d.Index()].wire && (wire != protowire.BytesType || !d.IsList()) {
+			return false
+		}
+		content = content[size:]
+	}
+	return true
+}
+
 // named returns the message that the indexes at the start of data name, and the rest of data.
 //
 //	count, index of the outermost message, …, index of the message itself   (zigzag varints)
@@ -95,6 +133,9 @@ func (f *file) named(data []byte) (*message, []byte, error) {
 			}
 		}
 		if index>>1 >= uint64(list.Len()) {
+			if count >= minTag {
+				return nil, nil, errIndexes
+			}
 			return nil, nil, fmt.Errorf("the record names message %d where the schema has %d", index>>1+1, list.Len())
 		}
 		d = list.Get(int(index >> 1))

@@ -125,7 +125,7 @@ func (p *schemaPlan) decode(tail, payload []byte) (err error) {
 	var m *message
 	switch {
 	case tail == nil:
-		m, payload, err = p.writer.named(payload)
+		m, payload, err = p.writer.open(payload, p.options.message)
 	case len(tail) == 0: // a header without indexes
 		m, _, err = p.writer.named(zeroByte)
 	default:

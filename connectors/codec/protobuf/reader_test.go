@@ -125,6 +125,32 @@ func TestIndexesNameTheMessage(t *testing.T) {
 	check(t, "another message", rowOf(tp.decoder("{v: string}", map[string]any{"message": "C"}), framed(s, nil)), "the record is a p.A, not a C")
 }
 
+// @kafkajs/confluent-schema-registry writes the message right after the schema's ID, and none of its records could be read.
+func TestRecordsWithoutIndexes(t *testing.T) {
+	tp := newTopic(t)
+	s := tp.add(`message A { int32 n = 1; string v = 2; double x = 3; repeated int32 l = 20; message B { message C { message D { string v = 1; } } } }
+		message E { string v = 1; }`)
+	for _, c := range []struct{ message, payload, want string }{
+		{"", "\x08\x00\x12\x01A", `{"v":"A"}`},
+		{"", "\x12\x01A", `{"v":"A"}`},
+		{"", "\x19\x00\x00\x00\x00\x00\x00\x00\x00", `{"v":""}`},
+		{"", "\xa2\x01\x02\x01\x02", `{"v":""}`},
+		{"", "", `{"v":""}`},
+		{"", "\x08\x00\x00\x00\x00\x0a\x01D", `{"v":"D"}`},
+		{"", "\x08\x00\x00\x00\x02\x0a\x01D", errIndexes.Error()},
+		{"", "\x12\x02A", errIndexes.Error()},
+		{"", "\x0a\x01E", "nor is the record a A without indexes"},
+		{"E", "\x0a\x01E", `{"v":"E"}`},
+	} {
+		d := tp.decoder("{v: string}", map[string]any{"message": c.message})
+		check(t, c, rowOf(d, append(codec.AppendFrame(nil, s.ID), c.payload...)), c.want)
+	}
+	translator, _ := newTranslator(s)
+	if got, err := translator.AppendJSON(nil, []byte("\x08\x07\x12\x01A")); string(got) != `{"n":7,"v":"A","x":0,"l":[]}` {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestEachRecordIsReadByItsWritersSchema(t *testing.T) {
 	tp := newTopic(t)
 	v1 := tp.add("message M { int32 id = 1; string old = 2; }")

@@ -38,7 +38,7 @@ func newTranslator(s *codec.Schema) (codec.Translator, error) {
 
 // open returns the message that a payload names, and its content.
 func (t *translator) open(payload []byte) (*message, []value, error) {
-	m, payload, err := t.file.named(payload)
+	m, payload, err := t.file.open(payload, "")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -83,7 +83,7 @@ func (t *translator) AppendPayload(dst, json []byte) (_ []byte, err error) {
 
 // TypeName implements codec.TypeNamer.
 func (t *translator) TypeName(payload []byte) string {
-	if m, _, err := t.file.named(payload); err == nil {
+	if m, _, err := t.file.open(payload, ""); err == nil {
 		return string(m.FullName())
 	}
 	return ""
