@@ -411,6 +411,15 @@ func describes(t *testing.T, db *database) {
 		if d, err := describe("virtual"); err != nil || !strings.Contains(fmt.Sprint(d.Notes), "does not run yet") {
 			t.Errorf("got %+v, %v", d, err)
 		}
+		// NOT VALID leaves the old nulls, so the column is neither required nor a key.
+		db.must("create table old (n int unique, m int not null); insert into old values (null, 1); alter table old replica identity full, add constraint c not null n not valid")
+		if d, err := describe("old"); err != nil || d.Schema.String() != "{n: int64|null, m: int64}" || len(d.Key) > 0 {
+			t.Errorf("got %+v, %v", d, err)
+		}
+		db.must("delete from old", "alter table old validate constraint c")
+		if d, err := describe("old"); err != nil || d.Schema.String() != "{n: int64, m: int64}" {
+			t.Errorf("got %+v, %v", d, err)
+		}
 	}
 	if d, err := describe("wide"); err != nil || len(d.Notes) < len(notes) || !slices.EqualFunc(d.Notes[:len(notes)], notes, strings.Contains) {
 		t.Errorf("got %+v, %v; want the notes %q", d, err, notes)

@@ -113,7 +113,7 @@ var tableQuery = treeQuery("t.oid") + `SELECT pg_has_role(t.relowner, 'USAGE') A
 		FROM pg_index i, unnest(i.indkey[:i.indnkeyatts - 1]) WITH ORDINALITY k(attnum, place), pg_attribute a
 		WHERE i.indrelid = t.oid AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL
 			AND a.attrelid = t.oid AND a.attnum = k.attnum
-		GROUP BY i.indexrelid, i.indisreplident HAVING bool_and(a.attnotnull AND a.attgenerated = '') ORDER BY NOT i.indisreplident, i.indexrelid) u) AS unique,
+		GROUP BY i.indexrelid, i.indisreplident HAVING bool_and(` + pg.NoNulls + ` AND a.attgenerated = '') ORDER BY NOT i.indisreplident, i.indexrelid) u) AS unique,
 	EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND contype = 'p' AND condeferrable) AS deferrableKey,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND NOT attisdropped
 		AND NOT has_column_privilege(t.oid, attnum, 'SELECT') ORDER BY 1) AS unreadable,

@@ -48,12 +48,12 @@ func fits(c pg.Column, t columnar.Type) bool {
 
 // naturalType returns the type to declare a column with.
 func naturalType(c pg.Column) columnar.Type {
-	t := columnar.Type{Kind: columnar.String, Nullable: !c.NotNull}
+	t := columnar.Type{Kind: columnar.String, Nullable: !c.NoNulls}
 	_, scale, scaled := c.Numeric()
 	switch {
 	case c.Array && c.Type == boxOID:
 	case c.Array:
-		c.Array, c.NotNull = false, false
+		c.Array, c.NoNulls = false, false
 		elem, _ := columnar.NewSchema(columnar.Column{Type: naturalType(c)}) // one column has no duplicate
 		return columnar.ListOf(elem)
 	case c.Type == pg.Numeric:

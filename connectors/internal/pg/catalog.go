@@ -51,7 +51,8 @@ type Column struct {
 	Modifier  int32
 	BaseName  string // of Type with Modifier, as in SQL
 	Array     bool
-	NotNull   bool
+	NotNull   bool     // it takes no new null
+	NoNulls   bool     // and has no old one
 	Default   bool     // it has a default, or is an identity column
 	Generated bool     // GENERATED ALWAYS AS (expression)
 	Toastable bool     // its storage is not PLAIN
@@ -78,12 +79,18 @@ func (t *Table) Column(name string) *Column {
 	return nil
 }
 
+// NoNulls is a condition on the row a of pg_attribute. From PostgreSQL 18 on, attnotnull alone also holds for NOT NULL … NOT VALID,
+// which leaves the old nulls in place.
+const NoNulls = `a.attnotnull AND NOT EXISTS (SELECT FROM pg_catalog.pg_constraint
+	WHERE conrelid = a.attrelid AND contype = 'n' AND NOT convalidated AND conkey[1] = a.attnum)`
+
 // TableJSON is an expression for the Table of the row t of pg_class. It follows each column's type through domains and one array.
 const TableJSON = `pg_catalog.json_build_object('oid', t.oid::bigint, 'kind', pg_catalog.ascii(t.relkind::text),
 'key', (SELECT pg_catalog.json_agg(a.attname ORDER BY k.place) FROM pg_catalog.pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(attnum, place), pg_catalog.pg_attribute a
 	WHERE c.conrelid = t.oid AND c.contype = 'p' AND a.attrelid = c.conrelid AND a.attnum = k.attnum),
 'columns', (SELECT pg_catalog.json_agg(c ORDER BY number) FROM (SELECT a.attname AS name, a.attnum AS number, pg_catalog.format_type(a.atttypid, a.atttypmod) AS typeName,
 		a.atttypid::bigint AS declared, a.atttypmod AS declaredModifier, s.type::bigint, s.modifier, s.list AS array, a.attnotnull AS notNull,
+		` + NoNulls + ` AS noNulls,
 		pg_catalog.format_type(s.type, s.modifier) AS baseName,
 		a.atthasdef OR a.attidentity <> '' AS default, a.attgenerated <> '' AS generated, a.attstorage <> 'p' AS toastable,
 		1234567::pg_catalog.money AS money, (SELECT pg_catalog.json_agg(enumlabel ORDER BY oid) FROM pg_catalog.pg_enum WHERE enumtypid = s.type) AS labels,
