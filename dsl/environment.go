@@ -40,6 +40,9 @@ func (f *file) substitute(t *tree) {
 			v.value, v.set = f.variable(t, m)
 			f.variables = append(f.variables, v.name)
 		}
+		if t.bad && f.count > maxErrors { // the position of each further error would cost a scan of the text
+			return
+		}
 		t.variables = append(t.variables, v)
 		if size += len(v.value); size > maxFileBytes {
 			t.bad = true

@@ -20,6 +20,8 @@ func TestCostlyFilesAreRefused(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"aliases of a long value": {long + "\nb: [" + strings.Repeat("*a,", 40_000) + "]", "[too-large]"},
 		"aliases of a long key":   {long + "\nb: [" + strings.Repeat("{*a : 1},", 20_000) + "]", "[too-large]"},
+		"a long value of $with":   {"a: {$use: '#b', $with: {V: " + strings.Repeat("x", 200_000) + "}}\nb: " + strings.Repeat("é${V}", 130_000), "[too-large]"},
+		"many unset variables":    {"a: " + strings.Repeat("é${V}", 170_000), "[environment]"},
 		"a value cut at commas":   {"a: {b: max(x" + parts.String() + "}", "[yaml-flow]"},
 		"a deep type": {`{pipeline: p, sinks: {o: {from: a, topic: o}}, sources: {a: {topic: a, schema: {c: "` +
 			strings.Repeat("[", 400_000) + "bool" + strings.Repeat("]", 400_000) + `"}}}}`, "[unknown-type]"},

@@ -353,7 +353,9 @@ func (b *builder) scalar(t *tree, n placed) {
 	}
 	if !n.in.doc.literal {
 		b.insertArguments(t, n.in)
-		f.substitute(t)
+		if !b.refused { // else the variables of $with are still there, and would seem unset
+			f.substitute(t)
+		}
 	}
 }
 
