@@ -3,6 +3,7 @@ package log
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -229,5 +230,48 @@ func TestBrokerConfigsThatCannotBeChanged(t *testing.T) {
 	}
 	if !slices.Equal(keys, []string{"log.segment.bytes"}) {
 		t.Errorf("set for all nodes: %v", keys)
+	}
+}
+
+// describeTopics returns the value of a config for each topic, with a note if it is read-only.
+func describeTopics(w *wire, key string, topics ...string) (values []string) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, topic := range topics {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{key}})
+	}
+	for _, r := range ask[*kmsg.DescribeConfigsResponse](w, 4, req).Resources {
+		for _, c := range r.Configs {
+			values = append(values, *c.Value+map[bool]string{true: " read-only"}[c.ReadOnly])
+		}
+	}
+	return values
+}
+
+// MirrorMaker copied isolation.level, Kafka refused the topic, and a table's copy then expired after a week.
+func TestSettingsThatKafkaRefusesAreReadOnly(t *testing.T) {
+	_, addr := newNode(t)
+	w := dial(t, addr)
+	for key, value := range map[string]string{"isolation.level": "read_committed", "segment.bytes": "4096", "compression.gzip.level": "0"} {
+		createTopic(t, addr, key, 1, map[string]*string{key: &value})
+		// Such a tool also leaves the setting out when it replaces all of them.
+		replace := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: key}}}
+		code := ask[*kmsg.AlterConfigsResponse](w, 2, replace).Resources[0].ErrorCode
+		if got := describeTopics(w, key, key); code != 0 || !slices.Equal(got, []string{value + " read-only"}) {
+			t.Errorf("%s is %q, error %d", key, got, code)
+		}
+		code = change(w, kmsg.ConfigResourceTypeTopic, key, [2]string{key, ""})
+		if got := describeTopics(w, key, key); code != 0 || strings.Contains(fmt.Sprint(got), "read-only") {
+			t.Errorf("%s is %q after its removal, error %d", key, got, code)
+		}
+	}
+}
+
+// kafka-topics --under-min-isr-partitions listed the healthy partitions of a single node.
+func TestDescribedMinInSyncFitsTheReplicas(t *testing.T) {
+	_, addr := newNode(t)
+	createTopic(t, addr, "unset", 1, nil)
+	createTopic(t, addr, "set", 1, map[string]*string{"min.insync.replicas": new("2")})
+	if got := describeTopics(dial(t, addr), "min.insync.replicas", "unset", "set"); !slices.Equal(got, []string{"1", "2"}) {
+		t.Errorf("min.insync.replicas is %q", got)
 	}
 }

@@ -97,7 +97,7 @@ func TestRetention(t *testing.T) {
 	inVirtualTime(t, func(m *move) {
 		must(m, m.from.set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "-1"))
 		must(m, m.to.set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "1000"))
-		m.from.create("kept", 1, "min.insync.replicas=1")
+		m.from.create("kept", 1, "min.insync.replicas=3")
 		m.from.create("brief", 1, "retention.ms=30000")
 		m.from.write("kept", "a=1")
 		m.from.write("brief", "a=1")
@@ -109,7 +109,7 @@ func TestRetention(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		equal(m, m.to.consume("brief", client.ReadCommitted), "[2,2)")
 		equal(m, m.to.consume("kept", client.ReadCommitted), "[0,1) 0:a=1")
-		equal(m, m.to.config(ofTopic, "kept", "min.insync.replicas"), "2")
+		equal(m, m.to.config(ofTopic, "kept", "min.insync.replicas"), "1")
 	})
 }
 

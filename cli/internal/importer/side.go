@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/internal/kafka/client"
+	"github.com/millrace/millrace/internal/kafka/clusterapi"
 )
 
 const (
@@ -156,7 +157,7 @@ func (s *side) listBounds(ctx context.Context, replicas ...*replica) {
 // listOffsets sets one field of the replicas that have no error yet.
 func (s *side) listOffsets(ctx context.Context, to kmsg.Requestor, replicas []*replica, timestamp int64, level client.Isolation, field func(*replica) *int64) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.IsolationLevel = int8(level)
+	level.Apply(&req.IsolationLevel, &req.UnknownTags)
 	unanswered := map[client.TopicPartition]*replica{}
 	for _, r := range replicas {
 		if r.err != nil {
@@ -201,7 +202,8 @@ func (s *side) fetch(ctx context.Context, level client.Isolation, reads ...*read
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxBytes = 1, fetchBytes
 	req.MaxWaitMillis = fetchWaitMs
-	level.Apply(req)
+	req.IsolationLevel = int8(level)
+	clusterapi.Put(&req.UnknownTags, clusterapi.ExactIsolation{}) // aborted batches are copied and compared too
 	for _, r := range reads {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != r.Topic {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: r.Topic, TopicID: r.topicID})

@@ -33,11 +33,12 @@ const maxPartitionBytes = 256 << 20
 
 const defaultMaxWait = 100 * time.Millisecond
 
-// Apply sets the level of a request. ReadUncommitted then holds for every topic of the built-in log too.
-func (i Isolation) Apply(req *kmsg.FetchRequest) {
-	req.IsolationLevel = int8(i)
+// Apply sets the level of a Fetch or ListOffsets. ReadUncommitted then holds for every topic of the built-in log too,
+// if the request goes to a Broker: franz-go drops the tags of a request that it routes.
+func (i Isolation) Apply(level *int8, tags *kmsg.Tags) {
+	*level = int8(i)
 	if i == ReadUncommitted {
-		clusterapi.Put(&req.UnknownTags, clusterapi.UncommittedRequest{})
+		clusterapi.Put(tags, clusterapi.ExactIsolation{})
 	}
 }
 

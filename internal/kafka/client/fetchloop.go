@@ -132,7 +132,7 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	req.MaxWaitMillis = int32(l.maxWait().Milliseconds())
 	req.MinBytes = 1
 	req.MaxBytes = l.f.o.MaxBytes
-	l.f.o.Isolation.Apply(req)
+	l.f.o.Isolation.Apply(&req.IsolationLevel, &req.UnknownTags)
 	req.SessionEpoch = -1 // no fetch session
 	parts := make([]fetching, 0, len(mine))
 	for _, c := range mine {

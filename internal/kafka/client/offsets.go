@@ -64,7 +64,7 @@ func (c *Client) ListOffsets(ctx context.Context, at OffsetSpec, partitions ...T
 func (c *Client) listOffsetsAt(ctx context.Context, leader int32, at OffsetSpec, mine []located, found map[TopicPartition]int64, unreadableSince *time.Time) ([]TopicPartition, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
-	req.IsolationLevel = int8(at.isolation)
+	at.isolation.Apply(&req.IsolationLevel, &req.UnknownTags)
 	byTopic := map[string]int{}
 	for _, l := range mine {
 		i, ok := byTopic[l.tp.Topic]

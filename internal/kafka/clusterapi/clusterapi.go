@@ -77,7 +77,7 @@ type RetireRequest struct {
 // Message is the content of the tagged field.
 type Message interface {
 	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation | ClaimRequest | Claim | TierRequest | Tiered | ImportRequest |
-		UncommittedRequest
+		ExactIsolation
 }
 
 // Put adds m to the tagged fields of a request or response.

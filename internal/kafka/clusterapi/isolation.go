@@ -6,6 +6,6 @@ const (
 	ReadCommitted = "read_committed"
 )
 
-// UncommittedRequest marks a Fetch whose isolation level is a choice, and not Kafka's default. IsolationKey does not
-// apply to it.
-type UncommittedRequest struct{}
+// ExactIsolation marks a Fetch or ListOffsets to which IsolationKey does not apply. Its client has chosen its isolation
+// level, and gets the batches as they are stored, even empty ones.
+type ExactIsolation struct{}

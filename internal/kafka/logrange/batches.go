@@ -22,6 +22,7 @@ func FetchBatches(ctx context.Context, c *client.Client, t *client.Topic, partit
 	at.FetchOffset = offset
 	at.PartitionMaxBytes = maxBytes
 	req := kmsg.NewPtrFetchRequest()
+	client.ReadUncommitted.Apply(&req.IsolationLevel, &req.UnknownTags) // aborted batches would look like gaps too
 	req.ReplicaID = -1
 	req.SessionEpoch = -1
 	req.MaxBytes = at.PartitionMaxBytes

@@ -131,7 +131,8 @@ func (v *View) listOffsets(ctx context.Context, partitions []client.TopicPartiti
 		req := requests[leader]
 		if req == nil {
 			req = kmsg.NewPtrListOffsetsRequest()
-			req.IsolationLevel, requests[leader] = int8(level), req
+			level.Apply(&req.IsolationLevel, &req.UnknownTags)
+			requests[leader] = req
 		}
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})

@@ -210,15 +210,3 @@ func SetBaseOffset(batch []byte, offset int64) { binary.BigEndian.PutUint64(batc
 func SetLeaderEpoch(batch []byte, epoch int32) {
 	binary.BigEndian.PutUint32(batch[atLeaderEpoch:], uint32(epoch))
 }
-
-// AppendEmpty appends a batch that has the offsets and the producer of h, and no records.
-func AppendEmpty(dst []byte, h Header) []byte {
-	h.Length -= int32(h.Size() - HeaderSize)
-	h.Attributes &^= attrCodec
-	h.Count = 0
-	dst = append(dst, make([]byte, HeaderSize)...)
-	batch := dst[len(dst)-HeaderSize:]
-	h.Put(batch)
-	binary.BigEndian.PutUint32(batch[atCRC:], Checksum(batch))
-	return dst
-}

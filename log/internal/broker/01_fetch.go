@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/internal/kafka/clusterapi"
+	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -43,7 +43,9 @@ func init() {
 			"There are at most 1000 fetch sessions (KIP-227), with 100 000 partitions together. A session unused for two minutes can be evicted; otherwise a new client gets session id 0 and sends full requests.",
 			"One answer has at most 16 MiB of records (one batch larger than that is sent), and a long poll lasts a minute at most.",
 			"A consumer that names its rack is always pointed to an in-sync replica there; Kafka needs `replica.selector.class`. A follower serves only such consumers, and only while it is in sync. When it leaves the ISR the leader epoch rises, so that they return to the leader.",
-			"A topic with `isolation.level=read_committed` is served up to its last stable offset at either isolation level, and its aborted batches are empty. Tagged field 10000 lifts that.",
+			"A topic with `isolation.level=read_committed` is served up to its last stable offset at either isolation level, without its aborted batches. At `read_uncommitted`, that offset is also the high watermark.",
+			"The empty batches that compaction and imports leave are left out. If a response would have no batch although the node has read some, one stands in for the last: an abort marker on a topic with `isolation.level=read_committed`, and otherwise the empty batch.",
+			"With tagged field 10000, a client gets the batches as they are stored, at its own isolation level.",
 			"Fetches in a follower's name are refused with CLUSTER_AUTHORIZATION_FAILED.",
 			"A node that is cut off from the controller and from an in-sync replica serves its committed records. At their end, half of its responses are NOT_LEADER_OR_FOLLOWER, so that consumers look for a new leader.",
 		},
@@ -72,6 +74,7 @@ func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response,
 	if err := f.collect(ctx); err != nil {
 		return nil, err
 	}
+	f.finishHidden()
 	f.redirectIdle()
 	f.finish()
 	c.fetchSessions.finish(session, c.Caller.Principal, req, resp)
@@ -81,34 +84,36 @@ func fetch(ctx context.Context, c *call, req *kmsg.FetchRequest) (kmsg.Response,
 
 // fetchState is a Fetch in progress.
 type fetchState struct {
-	c         *call
-	req       *kmsg.FetchRequest
-	resp      *kmsg.FetchResponse
-	parts     []fetchPart
-	bytes     int  // record bytes collected
-	available int  // unused bytes of the memory reserved for records
-	spare     int  // unused PartitionMaxBytes of full partitions
-	complete  bool // respond without waiting for MinBytes
+	c           *call
+	req         *kmsg.FetchRequest
+	resp        *kmsg.FetchResponse
+	asked       askedIsolation
+	parts       []fetchPart
+	bytes       int  // record bytes collected
+	available   int  // unused bytes of the memory reserved for records
+	spare       int  // unused PartitionMaxBytes of full partitions
+	hiddenBytes int  // of the reads that were hidden entirely
+	complete    bool // respond without waiting for MinBytes
 }
 
 // fetchPart is one partition of a Fetch.
 type fetchPart struct {
-	req   *kmsg.FetchRequestTopicPartition
-	resp  *kmsg.FetchResponseTopicPartition
-	topic *meta.Topic
-	// isolation can be stricter than the request's. The broker then hides aborted records, since the client does not.
-	isolation replica.Isolation
-	source    *replica.View   // nil if there is nothing to read
-	follower  bool            // source is not the leader
-	next      int64           // the next offset to read
-	unread    *storage.Stored // the records, if resp has only their head
-	loading   context.Context // if not nil, it ends when the tier has the next records ready
-	full      bool            // the next batch does not fit
+	req          *kmsg.FetchRequestTopicPartition
+	resp         *kmsg.FetchResponseTopicPartition
+	topic        *meta.Topic
+	isolation    replica.Isolation
+	hidesAborted bool            // the broker filters, and not the client
+	hidden       *record.Header  // the last batch of the last read that was hidden entirely
+	source       *replica.View   // nil if there is nothing to read
+	follower     bool            // source is not the leader
+	next         int64           // the next offset to read
+	unread       *storage.Stored // the records, if resp has only their head
+	loading      context.Context // if not nil, it ends when the tier has the next records ready
+	full         bool            // the next batch does not fit
 }
 
 func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
-	f := &fetchState{c: c, req: req, resp: resp}
-	wantsAll, _ := tagged[clusterapi.UncommittedRequest](&req.UnknownTags)
+	f := &fetchState{c: c, req: req, resp: resp, asked: newAskedIsolation(req.IsolationLevel, &req.UnknownTags)}
 	follower := req.Version < 15 && req.ReplicaID >= 0 || req.Version >= 15 && req.ReplicaState.ID >= 0
 	resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -117,13 +122,11 @@ func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *f
 		pt.Topic, pt.TopicID = rt.Topic, rt.TopicID
 		pt.Partitions = make([]kmsg.FetchResponseTopicPartition, len(rt.Partitions))
 		t, unknown := c.authorizedTopic(acl.Read, req.Version >= 13, rt.TopicID, rt.Topic)
+		isolation, hidesAborted := f.asked.of(t)
 		for j := range rt.Partitions {
-			part := fetchPart{req: &rt.Partitions[j], resp: &pt.Partitions[j], topic: t}
+			part := fetchPart{req: &rt.Partitions[j], resp: &pt.Partitions[j], topic: t, isolation: isolation, hidesAborted: hidesAborted}
 			*part.resp = newFetchResponsePartition(part.req.Partition)
 			part.next = part.req.FetchOffset
-			if f.clientFilters() || unknown == nil && wantsAll == nil && t.ServesOnlyCommitted() {
-				part.isolation = replica.ReadCommitted
-			}
 			switch {
 			case follower:
 				f.fail(&part, kerr.ClusterAuthorizationFailed)
@@ -137,9 +140,6 @@ func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *f
 	}
 	return f
 }
-
-// clientFilters reports whether the client has asked for read_committed, and so skips aborted records itself.
-func (f *fetchState) clientFilters() bool { return f.req.IsolationLevel == 1 }
 
 func newFetchResponsePartition(index int32) kmsg.FetchResponseTopicPartition {
 	p := kmsg.NewFetchResponseTopicPartition()

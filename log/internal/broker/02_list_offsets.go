@@ -15,8 +15,9 @@ import (
 // ListOffsets (key 2) returns the offset for a timestamp, or the log's start or end.
 func init() {
 	register(spec{
-		key:    2,
-		levels: []levelRange{{level: 1, min: 1, max: 11}},
+		key:       2,
+		levels:    []levelRange{{level: 1, min: 1, max: 11}},
+		readsTags: true,
 		changes: []change{
 			{1, "one offset with its timestamp"},
 			{2, "isolation level; throttle time"},
@@ -29,6 +30,7 @@ func init() {
 			{11, "the earliest offset that is not tiered yet (KIP-1023)"},
 		},
 		deviations: []string{
+			"A topic with `isolation.level=read_committed` ends at its last stable offset at either isolation level, as in Fetch. Tagged field 10000 lifts that.",
 			"An offset that is only in the tier comes without its leader epoch (-1). A search there that takes more than 8 s gets REQUEST_TIMED_OUT, whatever the request's timeout, and a retry continues it. If the store has stalled, it gets KAFKA_STORAGE_ERROR.",
 		},
 	}, listOffsets)
@@ -54,12 +56,14 @@ func listOffsets(ctx context.Context, c *call, req *kmsg.ListOffsetsRequest) (km
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	resp.Topics = []kmsg.ListOffsetsResponseTopic{}
 	twice := duplicatePartitions(req)
+	asked := newAskedIsolation(req.IsolationLevel, &req.UnknownTags)
 	var searches sync.WaitGroup
 	for _, rt := range req.Topics {
 		pt := kmsg.NewListOffsetsResponseTopic()
 		pt.Topic = rt.Topic
 		pt.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(rt.Partitions))
 		t, unknown := c.authorizedTopic(acl.Describe, false, [16]byte{}, rt.Topic)
+		isolation, _ := asked.of(t)
 		for i, rp := range rt.Partitions {
 			pp := &pt.Partitions[i]
 			pp.Partition = rp.Partition
@@ -87,10 +91,10 @@ func listOffsets(ctx context.Context, c *call, req *kmsg.ListOffsetsRequest) (km
 				searches.Go(func() { // side by side, since they wait for the store
 					ctx, cancel := context.WithTimeout(ctx, tierTimeout)
 					defer cancel()
-					pp.ErrorCode, _ = errorCode(listOffset(ctx, req, p, rp.Timestamp, pp))
+					pp.ErrorCode, _ = errorCode(listOffset(ctx, isolation, p, rp.Timestamp, pp))
 				})
 			default:
-				pp.ErrorCode, _ = errorCode(listOffset(ctx, req, p, rp.Timestamp, pp))
+				pp.ErrorCode, _ = errorCode(listOffset(ctx, isolation, p, rp.Timestamp, pp))
 			}
 		}
 		resp.Topics = append(resp.Topics, pt)
@@ -133,11 +137,7 @@ func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[topicPartition]bool {
 	return twice
 }
 
-func listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, p *replica.Partition, ts int64, pp *kmsg.ListOffsetsResponseTopicPartition) (err error) {
-	isolation := replica.ReadUncommitted
-	if req.IsolationLevel == 1 {
-		isolation = replica.ReadCommitted
-	}
+func listOffset(ctx context.Context, isolation replica.Isolation, p *replica.Partition, ts int64, pp *kmsg.ListOffsetsResponseTopicPartition) (err error) {
 	available := p.OffsetsAvailable() // before the lookup, which it vouches for
 	switch {
 	case ts >= 0:

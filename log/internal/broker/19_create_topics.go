@@ -130,6 +130,7 @@ func describeCreated(c *call, rt *kmsg.CreateTopicsResponseTopic, t *meta.Topic)
 		rc.Name = cfg.Key
 		rc.Value = new(cfg.value)
 		rc.Source = int8(cfg.source)
+		rc.ReadOnly = cfg.readOnly
 		rt.Configs = append(rt.Configs, rc)
 	}
 }

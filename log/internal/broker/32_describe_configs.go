@@ -27,7 +27,9 @@ func init() {
 			{3, "type and documentation (KIP-569)"},
 			{4, "flexible"},
 		},
-		deviations: []string{"The default of `retention.ms` is -1, and not a week. A share group begins at the earliest record, and reads only committed ones. Topics have the further config `isolation.level`, which is described only if it is set; exclude it when a tool copies configs to Kafka.",
+		deviations: []string{"The default of `retention.ms` is -1, and not a week. A share group begins at the earliest record, and reads only committed ones. Topics have the further config `isolation.level`, which is described only if it is set.",
+			"A topic's setting that another cluster could refuse is described as read-only, so that tools do not copy it: `isolation.level`, the mark of an import, `remote.storage.enable=true`, `compression.gzip.level=0` and a `segment.bytes` below 1 MiB. It can still be changed, but AlterConfigs does not remove it by omission.",
+			"The default of `min.insync.replicas` is 2, and 1 for a topic with one replica.",
 			"A node shows the configs that it has, with Kafka's names where they mean the same; it does not show Kafka's whole list."},
 	}, describeConfigs)
 }
@@ -41,8 +43,8 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 	resp.Resources = []kmsg.DescribeConfigsResponseResource{}
 	seen := map[configResource]bool{}
 	explain := req.IncludeSynonyms || req.Version >= 3 && req.IncludeDocumentation
-	// Default entries are shared between topics, of which there may be thousands.
-	defaults := map[string]kmsg.DescribeConfigsResponseResourceConfig{}
+	// Default entries are shared between topics, of which there may be thousands. They are found by key and value.
+	defaults := map[[2]string]kmsg.DescribeConfigsResponseResourceConfig{}
 	for _, rr := range req.Resources {
 		if seen[configResource{rr.ResourceType, rr.ResourceName}] {
 			continue // described once, as in Kafka
@@ -65,12 +67,12 @@ func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsReques
 				continue
 			}
 			shared := rr.ResourceType == kmsg.ConfigResourceTypeTopic && e.source != kmsg.ConfigSourceDynamicTopicConfig && !e.readOnly
-			described, known := defaults[e.Key]
+			described, known := defaults[[2]string{e.Key, e.value}]
 			if !shared || !known {
 				described = e.describe(req.IncludeSynonyms, req.Version >= 3 && req.IncludeDocumentation)
 			}
 			if shared {
-				defaults[e.Key] = described
+				defaults[[2]string{e.Key, e.value}] = described
 			}
 			r.Configs = append(r.Configs, described)
 		}

@@ -152,6 +152,9 @@ func topicConfigs(t *meta.Topic) []configEntry {
 			continue // a tool that copies all configs to Kafka would fail on it
 		}
 		def.Default = t.BuiltIn(def)
+		if def.Key == "min.insync.replicas" { // tools compare it with the ISR
+			def.Default = strconv.Itoa(t.BuiltInMinInSync())
+		}
 		var synonyms []synonym
 		if v, ok := t.Config(def.Key); ok {
 			synonyms = append(synonyms, synonym{def.Key, v, kmsg.ConfigSourceDynamicTopicConfig})
@@ -162,7 +165,7 @@ func topicConfigs(t *meta.Topic) []configEntry {
 		if def.BrokerKey() != "" {
 			synonyms = append(synonyms, synonym{def.BrokerKey(), def.Default, kmsg.ConfigSourceDefaultConfig})
 		}
-		entries = append(entries, entryOf(def, synonyms, t.Fixed(def.Key)))
+		entries = append(entries, entryOf(def, synonyms, t.Fixed(def.Key) || t.StaysHere(def.Key)))
 	}
 	return entries
 }

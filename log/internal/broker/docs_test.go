@@ -91,13 +91,14 @@ These are the differences that an application or an operator is likely to meet. 
 
 - A node stores batches as it receives them, whatever ` + "`compression.type`" + ` says. It refuses the record formats 0 and 1, and converts nothing for old consumers.
 - A node checks each batch's header and checksum, but usually does not decompress it. Only the consumer then notices a malformed record.
-- If a topic has ` + "`isolation.level=read_committed`" + `, no consumer gets the records of open or aborted transactions. Kafka lacks this topic config, so exclude it when a tool copies configs to Kafka.
+- If a topic has ` + "`isolation.level=read_committed`" + `, no consumer gets the records of open or aborted transactions. That holds at either isolation level, and the topic ends where its first open transaction begins. Only a share group follows its own ` + "`share.isolation.level`" + `.
 - A consumer that names its rack always reads from an in-sync replica there. Kafka needs ` + "`replica.selector.class`" + ` for that.
 - A node that is cut off from the controller and from an in-sync replica refuses records, even with ` + "`acks=1`" + `. Kafka takes such records, and later loses them.
 
 ### Administration
 
 - The only dynamic broker configs are topic defaults, the settings of backups and the rates of replication throttles.
+- A topic's settings that Kafka could refuse, such as ` + "`isolation.level`" + `, are described as read-only, so that MirrorMaker 2 leaves them out. You can still change them.
 - You cannot delete, expand or reconfigure internal topics.
 - A topic is not created automatically within five minutes after CreateTopics was refused for its name.
 - Preferred leaders return by themselves, a few seconds after their node is in sync.

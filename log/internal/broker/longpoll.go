@@ -132,14 +132,14 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		return
 	}
 	have := len(part.resp.RecordBatches)
-	own, all := max(int(part.req.PartitionMaxBytes)-have, 0), max(min(limit-f.bytes, f.available), 0)
-	first := f.bytes == 0
+	own, all := max(int(part.req.PartitionMaxBytes)-have, 0), max(min(limit-f.bytes, f.available, maxHiddenBytes-f.hiddenBytes), 0)
+	first, from := f.bytes == 0 && f.hiddenBytes < maxHiddenBytes, part.next
 	r, err := f.fetch(part, min(own, all), first)
 	if r.NeedsBytes > 0 {
 		r, err = f.c.fetchLarge(part.source, part.next, part.isolation, r)
 	}
-	if err == nil && len(r.Aborted) > 0 && !f.clientFilters() {
-		r, err = f.hideAborted(part, r)
+	if err == nil {
+		r, err = f.hide(part, r)
 	}
 	if err != nil {
 		f.fail(part, err)
@@ -149,7 +149,7 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	resp.HighWatermark = r.HighWatermark
 	resp.LastStableOffset = r.LastStable
 	resp.LogStartOffset = r.LogStart
-	if f.clientFilters() {
+	if f.asked.level == replica.ReadCommitted {
 		resp.AbortedTransactions = addAborted(resp.AbortedTransactions, r.Aborted)
 	}
 	if r.Unread != nil {
@@ -157,8 +157,13 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		return
 	}
 	part.loading = r.Loading
+	// The next object or the local log may lack an abort marker, after an unclean election. Clients
+	// would then hide committed records that follow in the same response.
+	f.complete = f.complete || r.Tiered
 	if len(r.Batches) == 0 {
 		switch end := visibleEnd(&r, part.isolation); {
+		case part.next > from: // all were hidden, and the long poll reads on if there are more
+			f.complete = f.complete || part.next >= end && have == 0
 		case part.next >= end || r.Loading != nil:
 		case r.NeedsBytes > 0:
 			part.full = true
@@ -169,12 +174,8 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 		}
 		return
 	}
-	// The next object or the local log may lack an abort marker, after an unclean election. Clients
-	// would then hide committed records that follow in the same response.
-	f.complete = f.complete || r.Tiered
 	f.bytes += len(r.Batches)
 	f.available -= cap(r.Batches)
-	part.next = endOf(r.Batches)
 	if have == 0 {
 		resp.RecordBatches = r.Batches
 	} else {
@@ -275,21 +276,4 @@ func addAborted(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, more 
 		}
 	}
 	return list
-}
-
-// endOf returns the offset after the last batch.
-func endOf(batches []byte) int64 {
-	var end int64
-	for len(batches) > 0 {
-		batch, rest, err := record.Split(batches)
-		if err != nil {
-			break
-		}
-		h, err := record.ParseHeader(batch)
-		if err != nil {
-			break
-		}
-		end, batches = h.LastOffset()+1, rest
-	}
-	return end
 }

@@ -3,7 +3,6 @@ package broker
 import (
 	"testing"
 
-	"github.com/millrace/millrace/internal/kafka/record"
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
@@ -17,22 +16,5 @@ func TestAbortedTransactionsOfTwoReads(t *testing.T) {
 	}
 	if list := addAborted(nil, nil); list == nil {
 		t.Fatal("none is null: read_committed has an empty list")
-	}
-}
-
-func TestWhereReadingGoesOn(t *testing.T) {
-	var b record.Builder
-	var batches []byte
-	for _, base := range []int64{10, 13} {
-		for range 3 {
-			b.Append(0, []byte("k"), nil, nil)
-		}
-		batch := append([]byte(nil), b.Finish(record.Plain())...)
-		record.SetBaseOffset(batch, base)
-		batches = append(batches, batch...)
-		b.Reset()
-	}
-	if end := endOf(batches); end != 16 {
-		t.Fatalf("goes on at %d, want 16", end)
 	}
 }

@@ -327,6 +327,12 @@ func (t *Topic) Ratio(key string) float64 {
 // writes continue while they are copied.
 func (t *Topic) MinInSync(p *Partition) int { return t.minInSyncOf(len(p.Replicas) - len(p.Adding)) }
 
+// BuiltInMinInSync returns the min.insync.replicas that is in effect if neither the topic nor the cluster sets one.
+func (t *Topic) BuiltInMinInSync() int {
+	unset := Topic{Internal: t.Internal}
+	return unset.MinInSync(t.Partitions[0])
+}
+
 func (t *Topic) minInSyncOf(replicas int) int {
 	if t.Internal && replicas < DefaultReplicas {
 		return 1 // a second node must not make groups and transactions less available
@@ -401,7 +407,7 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 	}
 	if change.Replace {
 		for key := range t.Configs() {
-			if !named[key] && key != clusterapi.ImportSourceKey { // an import never ends by omission
+			if !named[key] && !t.StaysHere(key) { // tools leave out what is read-only
 				records = append(records, &Config{Resource: ResourceTopic, Topic: t.ID, NodeID: -1, Key: key, Remove: true})
 			}
 		}
@@ -419,6 +425,23 @@ func changedConfigs(t *Topic, change ConfigChanges) ([]Record, error) {
 // except the throttled replicas, which reassignment tools set on every topic.
 func (t *Topic) Fixed(key string) bool {
 	return t.Internal && !strings.HasSuffix(key, ".replication.throttled.replicas")
+}
+
+// StaysHere reports whether the topic has a setting that Apache Kafka refuses, always or without tiered storage. A tool that
+// copied it would lose all settings with it, so it is described as read-only, which such tools leave out.
+func (t *Topic) StaysHere(key string) bool {
+	value, set := t.Config(key)
+	switch key {
+	case clusterapi.IsolationKey, clusterapi.ImportSourceKey:
+		return set
+	case tieringKey:
+		return value == "true"
+	case "compression.gzip.level":
+		return value == "0"
+	case "segment.bytes":
+		return t.Number(key) < 1<<20
+	}
+	return false
 }
 
 const (
