@@ -11,15 +11,12 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/IBM/sarama"
-	kafkago "github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/kafka"
 	"github.com/millrace/millrace/conformance/rig"
-	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 const movingPipeline = `
@@ -210,54 +207,22 @@ func (m *move) readByAll() {
 			committed = append(committed, all[id])
 		}
 	}
-	reads := func(name string, want []string, read func(t *testing.T, n int) []string) {
+	reads := func(name string, follow follower, isolation string, want []string) {
 		m.Run(name, func(t *testing.T) {
-			if got := read(t, len(want)); !slices.Equal(got, want) {
+			var got []string
+			for line := range follow(h, t, isolation) {
+				if got = append(got, line); len(got) == len(want) {
+					break
+				}
+			}
+			if !slices.Equal(got, want) {
 				t.Errorf("got %q\nwant %q", got, want)
 			}
 		})
 	}
-	reads("sarama", committed, h.sarama)
-	reads("kafka-go", all, h.kafkaGo) // it does not drop aborted records
+	reads("sarama", (*history).followSarama, "read_committed", committed)
+	reads("kafka-go", (*history).followKafkaGo, "default", all) // it does not drop aborted records
+	reads("kafkajs", (*history).followKafkajs, "default", committed)
 	// @platformatic/kafka drops only the last aborted transaction that a producer has in a fetch.
-	for name, want := range map[string][]string{"kafkajs": committed, "platformatic": all} {
-		reads(name, want, func(t *testing.T, n int) []string {
-			return strings.Split(strings.TrimSpace(h.output(t, installNode(t, name, name+"/read.js"), "node", "read.js", "history", fmt.Sprint(n))), "\n")
-		})
-	}
-}
-
-func (h *history) sarama(t *testing.T, n int) (lines []string) {
-	config := sarama.NewConfig()
-	config.Consumer.IsolationLevel = sarama.ReadCommitted
-	consumer, err := sarama.NewConsumer([]string{h.Brokers}, config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer consumer.Close()
-	partition, err := consumer.ConsumePartition("history", 0, sarama.OffsetOldest)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer partition.Close()
-	for range n {
-		r := testwait.Receive(t, "a record", partition.Messages())
-		lines = append(lines, fmt.Sprintf("%d %s", r.Offset, r.Value))
-	}
-	return lines
-}
-
-func (h *history) kafkaGo(t *testing.T, n int) (lines []string) {
-	reader := kafkago.NewReader(kafkago.ReaderConfig{Brokers: []string{h.Brokers}, Topic: "history"})
-	defer reader.Close()
-	for ctx := testwait.Context(t); len(lines) < n; {
-		r, err := reader.ReadMessage(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(r.Key) == 0 { // only markers have keys
-			lines = append(lines, fmt.Sprintf("%d %s", r.Offset, r.Value))
-		}
-	}
-	return lines
+	reads("platformatic", (*history).followPlatformatic, "read_uncommitted", all)
 }

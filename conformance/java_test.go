@@ -21,7 +21,7 @@ func installJava(t *testing.T) (dir string, java []string) {
 	jars := filepath.Join("jars", "*") // java expands it, not a shell
 	dir = install.Once(t, "java", files,
 		[]string{"mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"},
-		[]string{"javac", "-Xlint:all", "-Werror", "-cp", jars, "-d", "classes", "Steps.java", "Scenario.java", "WordCount.java", "Read.java", "Share.java"})
+		[]string{"javac", "-Xlint:all", "-Werror", "-cp", jars, "-d", "classes", "Steps.java", "Scenario.java", "WordCount.java", "Read.java", "StreamsRead.java", "Share.java"})
 	return dir, []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", "classes" + string(filepath.ListSeparator) + jars}
 }
 

@@ -130,7 +130,11 @@ func (h *history) librdkafka(t *testing.T, isolation string, fromMs int64) strin
 }
 
 func (h *history) kcat(t *testing.T, isolation string, fromMs int64) string {
-	return kcat(t, h.Brokers, "", "-C", "-t", "history", "-e", "-m", "120", "-o", fmt.Sprint("s@", fromMs), "-X", "isolation.level="+isolation, "-f", `%o %s\n`)
+	args := []string{"-C", "-t", "history", "-e", "-m", "120", "-o", fmt.Sprint("s@", fromMs), "-f", `%o %s\n`}
+	if isolation != "default" {
+		args = append(args, "-X", "isolation.level="+isolation)
+	}
+	return kcat(t, h.Brokers, "", args...)
 }
 
 func (h *history) franz(t *testing.T, isolation string, fromMs int64) string {

@@ -1,18 +1,12 @@
-// read.js TOPIC COUNT prints the offsets and values of a topic's first committed records.
+// read.js TOPIC ISOLATION prints the offsets and values of a topic until it is killed.
 const { Kafka, logLevel } = require('kafkajs');
 
-async function main(topic, count) {
-  const consumer = new Kafka({ brokers: [process.env.BROKER], logLevel: logLevel.NOTHING }).consumer({ groupId: 'kafkajs-read', maxWaitTimeInMs: 200 });
+async function main(topic, isolation) {
+  const level = isolation === 'default' ? {} : { readUncommitted: isolation === 'read_uncommitted' };
+  const consumer = new Kafka({ brokers: [process.env.BROKER], logLevel: logLevel.NOTHING }).consumer({ groupId: `kafkajs-${isolation}`, ...level });
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
-  let seen = 0;
-  await new Promise((done) => consumer.run({
-    eachMessage: async ({ message }) => {
-      console.log(`${message.offset} ${message.value}`);
-      if (++seen === count) done();
-    },
-  }));
-  await consumer.disconnect();
+  await consumer.run({ eachMessage: async ({ message }) => console.log(`${message.offset} ${message.value}`) });
 }
 
-main(process.argv[2], Number(process.argv[3]));
+main(process.argv[2], process.argv[3]);

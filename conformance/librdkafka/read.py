@@ -6,8 +6,9 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 
 def main(topic: str, isolation: str, timestamp: str) -> None:
+    level = {} if isolation == "default" else {"isolation.level": isolation}
     consumer = Consumer({"bootstrap.servers": os.environ["BROKER"], "group.id": "read", "enable.auto.commit": False,
-                         "isolation.level": isolation, "auto.offset.reset": "error", "enable.partition.eof": True})
+                         "auto.offset.reset": "error", "enable.partition.eof": True} | level)
     consumer.assign(consumer.offsets_for_times([TopicPartition(topic, 0, int(timestamp))], timeout=120))
     while not (message := consumer.poll()).error():
         print(message.offset(), message.value().decode())
