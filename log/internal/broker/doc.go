@@ -25,7 +25,7 @@
 //	rights and quotas            authorize.go, throttle.go
 //	topics, leaders, brokers     partitions.go, partitionbatch.go, roster.go, staleness.go
 //	helpers of Produce           batches.go, firstbatches.go, imports.go
-//	helpers of Fetch             longpoll.go, fetchsession.go, fetchbuffers.go, nearest.go
+//	helpers of Fetch             longpoll.go, fetchsession.go, fetchbuffers.go, fetchhidden.go, isolation.go, nearest.go
 //	share groups' requests       sharerequest.go, sharepoll.go, sharelog.go
 //	configs as clients see them  configs.go, groupconfigs.go
 //	Millrace's own requests      operator.go
