@@ -140,8 +140,9 @@ func TestAbortedBatchesAreLeftOut(t *testing.T) {
 					}
 					n.pass(3)
 					x.check(n.sendFetch, func(req *kmsg.FetchRequest) {
-						req.MinBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = random.Int32N(2)*random.Int32N(3000), random.Int32N(3000)
-						if req.MinBytes = max(req.MinBytes, 1); name != "tiered" { // a tier needs time
+						req.MinBytes = 1 + random.Int32N(2)*random.Int32N(3000)
+						req.Topics[0].Partitions[0].PartitionMaxBytes = random.Int32N(3000)
+						if name != "tiered" { // a tier needs time
 							req.MaxWaitMillis = random.Int32N(2) * 500
 						}
 					})

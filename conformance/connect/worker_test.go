@@ -22,7 +22,8 @@ import (
 func TestWorker(t *testing.T) {
 	node := rig.StartNode(t)
 	results := node.WriteAborts(t, "results")
-	in, out, api := rig.WriteFile(t, "in.txt", "a\nb\n"), filepath.Join(t.TempDir(), "out.txt"), "http://127.0.0.1:"+rig.FreePort(t)
+	in, out := rig.WriteFile(t, "in.txt", "a\nb\n"), filepath.Join(t.TempDir(), "out.txt")
+	api := "http://127.0.0.1:" + rig.FreePort(t)
 	worker := startJava(t, "cli.ConnectDistributed", fmt.Sprintf(`
 bootstrap.servers=%s
 listeners=%s

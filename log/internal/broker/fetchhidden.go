@@ -38,7 +38,8 @@ func (f *fetchState) hide(part *fetchPart, r replica.FetchResult) (_ replica.Fet
 	all, kept := r.Batches, 0
 	for at := 0; at < len(all); at += h.Size() {
 		h, _ = record.ParseHeader(all[at:]) // the log has checked it
-		if part.next = h.LastOffset() + 1; hidden(&h) {
+		part.next = h.LastOffset() + 1
+		if hidden(&h) {
 			continue
 		}
 		if kept < at {
@@ -46,7 +47,8 @@ func (f *fetchState) hide(part *fetchPart, r replica.FetchResult) (_ replica.Fet
 		}
 		kept += h.Size()
 	}
-	if r.Batches = all[:kept]; kept == 0 && len(all) > 0 {
+	r.Batches = all[:kept]
+	if kept == 0 && len(all) > 0 {
 		f.pass(part, h, len(all))
 		buffers.Put(all, f.c.opts.Strict)
 		r.Batches = nil
