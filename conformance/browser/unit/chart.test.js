@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shift } from "../../../internal/console/web/lib/period.js";
 import { roundTicks, timeTicks } from "../../../internal/console/web/lib/scale.js";
-import { ARRIVAL, axisChoices, currentRows, toSeries, windowStep } from "../../../internal/console/web/lib/series.js";
+import {
+  ARRIVAL,
+  axisChoices,
+  currentRows,
+  toSeries,
+  usualSpan,
+  windowStep,
+} from "../../../internal/console/web/lib/series.js";
 import { fold, stack } from "../../../internal/console/web/lib/stack.js";
 
 /** @param {Record<string, string>} schema */
@@ -15,6 +22,30 @@ test("ticks are round and enclose the values", () => {
   assert.deepEqual(roundTicks(0, 0.29, 3), [0, 0.1, 0.2, 0.3]);
   assert.deepEqual(roundTicks(-30, 120, 4), [-50, 0, 50, 100, 150]);
   assert.deepEqual(roundTicks(0, 0, 4, 1), [0, 1]);
+});
+
+test("only times far from all others are left off an axis", () => {
+  const dayMs = 86_400_000;
+  const now = Date.parse("2027-01-10T12:00Z");
+  /** @param {string} first @param {number} count */
+  const days = (first, count = 1) => Array.from({ length: count }, (_, i) => Date.parse(first) + i * dayMs);
+  /** @type {Record<string, [number[], number[]]>} the times that are drawn, and the others */
+  const cases = {
+    "a single day": [days("2027-01-10"), [0, ...days("2072-03-01")]],
+    "clocks that run on": [days("2027-01-08", 3), [...days("1970-01-01", 9), ...days("2028-01-08", 3)]],
+    "old data": [days("2019-01-01", 31), [...days("2008-12-31"), ...days("2026-05-01"), ...days("2088-01-24")]],
+    "a pause": [[...days("2026-03-01"), ...days("2027-01-09", 2)], []],
+    "old data and today": [[...days("2019-01-01", 31), ...days("2027-01-10")], []],
+    "a forecast": [days("2027-01-10", 90), []],
+    "only the future": [[...days("2030-01-01"), ...days("2072-03-01")], []],
+    "the sixties": [days("1960-01-01", 4100), []],
+  };
+  for (const [name, [drawn, strays]] of Object.entries(cases)) {
+    const times = [...drawn, ...strays].sort((a, b) => a - b);
+    const [first, last] = usualSpan(times, dayMs, now);
+    const within = times.filter((at) => at >= first && at <= last);
+    assert.deepEqual(within, drawn, name);
+  }
 });
 
 test("a time axis names the day at midnight", () => {

@@ -26,7 +26,7 @@
 //     lacking.go.
 //   - Reading less: skip.go, span.go, keyfilter.go, keyterms.go, holding.go.
 //   - Sorting and encoding the answer: rows.go, sort.go, writer.go.
-//   - Notes on the answer: notes.go, labels.go, advice.go, incomplete.go, times.go, windows.go, openrows.go.
+//   - Notes on the answer: notes.go, labels.go, advice.go, incomplete.go, times.go, present.go, windows.go, openrows.go.
 //   - Failed rows: failure.go, errorrow.go.
 //   - The pipeline file that computes the same rows: pipeline.go, selectpipeline.go. With charts: paste.go, chart.go.
 //

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/query/infer"
@@ -179,6 +180,7 @@ func (p *Plan) planSteps(from dsl.Edge, table *operators.Table, eventTime bool) 
 	}
 	in.EventTime = eventTime
 	in.Exact = p.canKeepValues()
+	in.Present = p.present(cmp.Or(strings.TrimSpace(p.q.Time), in.Time), in.Schema)
 	if open := p.openColumns(); open != nil || p.q.From != "" || p.q.To != "" || p.guessesTime() && p.source.TimeInDoubt(true) {
 		in.Watched = slices.Concat(in.Watched, open)
 		in.Watch = p.times.observe

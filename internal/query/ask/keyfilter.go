@@ -2,6 +2,7 @@ package ask
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -118,7 +119,7 @@ func (p *Plan) newKeyFilter(g *dsl.Graph, table *dsl.Node) *keyFilter {
 		f.identity = append(f.identity, table.Schema.Index(name))
 	}
 	for _, n := range g.Nodes[slices.Index(g.Nodes, table):] {
-		if n.Name == p.stepPrefix()+question.SieveStep || n.Name == p.stepPrefix()+question.WatchStep {
+		if step, own := strings.CutPrefix(n.Name, p.stepPrefix()); own && slices.Contains([]string{question.SieveStep, question.BegunStep, question.WatchStep}, step) {
 			f.watchers = append(f.watchers, n)
 		}
 	}

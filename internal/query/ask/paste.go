@@ -166,7 +166,7 @@ func (p *Plan) sinkName() string { return p.q.Source[strings.Index(p.q.Source, "
 // queryKeys returns the keys of a chart that choose the query's rows. zone is the pipeline's.
 func (d *drawing) queryKeys(zone string) (keys string, err error) {
 	q := d.q
-	slides := isRelative(q.From) && q.To == "" && (d.sql != nil || q.Window != "" || d.X == "" || d.X == d.chain.TimeColumn)
+	slides := isRelative(q.From) && q.EndsNow() && (d.sql != nil || q.Window != "" || d.X == "" || d.X == d.chain.TimeColumn)
 	for _, lacking := range []struct {
 		what string
 		set  bool

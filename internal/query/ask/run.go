@@ -105,6 +105,7 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 			r.noteWindows()
 			for _, in := range r.readers {
 				in.noteTimes(ctx)
+				in.noteAhead()
 				in.noteRecords()
 			}
 		}

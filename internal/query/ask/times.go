@@ -21,7 +21,8 @@ type timeWatch struct {
 	partition, offset string    // likewise, if firstOf is needed
 	open              *openRows // if set, it sees each batch too
 
-	gaps atomic.Bool // some row has no time
+	gaps  atomic.Bool // some row has no time
+	ahead atomic.Bool // a range that ends now has left out a row
 
 	mu          sync.Mutex
 	first, last int64
@@ -126,7 +127,7 @@ func (p *Plan) probeTimes(ctx context.Context, t *topicInput, replaced bool) *ti
 	probe.env.Note = nil
 	probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
 	probe.q.Records = replaced
-	probe.settings.To = time.Time{}
+	probe.settings.To, probe.settings.Now = time.Time{}, time.Time{}
 	if probe.build() != nil {
 		return nil
 	}

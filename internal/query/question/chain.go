@@ -29,6 +29,7 @@ const (
 	LatestStep = "latest"
 	FieldsStep = "fields"
 	TotalsStep = "without_totals"
+	BegunStep  = "begun"
 	WatchStep  = "watched"
 	RangeStep  = "in_range"
 	MatchStep  = "chosen"
@@ -58,12 +59,21 @@ type Input struct {
 	// FinalOf is set for a stream of a table's last rows. The answer is then that of the table.
 	FinalOf *operators.Table
 
+	// Present ends a range that has Settings.Now. It is nil if later rows stay.
+	Present *Present
 	// Watch, if set, sees each batch before from and to apply, with the query's time as its EventTime.
 	// Calls can overlap. It can read the columns Watched.
 	Watch   func(*columnar.Batch)
 	Watched []string
 
 	Operators *operators.Registry // nil: operators.Default
+}
+
+// Present is the end of a range that ends now. A filter would hide the later rows from the sources, and so from the notes.
+type Present struct {
+	Last    int64                 // the last time in the range, in microseconds
+	Column  string                // the timestamp to compare with Last, if that is not the query's time
+	LeftOut func(*columnar.Batch) // gets each batch that has a later row; calls can overlap
 }
 
 // Step is one operator of a Chain.
@@ -183,6 +193,9 @@ func (p *planner) planTime() (err error) {
 }
 
 func (p *planner) planFilters() error {
+	if p.Present != nil && p.time != nil {
+		p.chain.Steps = append(p.chain.Steps, begun(p.Schema, p.time, p.Present))
+	}
 	if p.Watch != nil && p.time != nil {
 		p.chain.Steps = append(p.chain.Steps, timed(WatchStep, p.Schema, p.time, p.Watched, p.Watch))
 	}

@@ -48,10 +48,14 @@ type Query struct {
 // NoLimit stands for a limit that is not set.
 const NoLimit = math.MaxInt64
 
+// ToNow is the value of To that ends a range at the present. It is the default if From is a duration ago.
+const ToNow = "now"
+
 // Settings are the parsed parameters that do not depend on the source's columns.
 type Settings struct {
 	Zone     *time.Location
 	From, To time.Time     // zero if not set
+	Now      time.Time     // set in place of To if the range ends at the present
 	Skew     time.Duration // can be NoLimit
 	Limit    int64         // can be NoLimit
 	Types    []columnar.Column
@@ -100,6 +104,12 @@ func ParseValues(values url.Values) (q Query, _ error) {
 // Groups reports whether the query aggregates.
 func (q Query) Groups() bool { return len(q.By)+len(q.Compute) > 0 || q.Window != "" }
 
+// EndsNow reports whether the range ends at the present.
+func (q Query) EndsNow() bool {
+	to := strings.TrimSpace(q.To)
+	return to == ToNow || to == "" && strings.HasPrefix(strings.TrimSpace(q.From), "-")
+}
+
 // ShowsAll reports whether the answer has every column of the source.
 func (q Query) ShowsAll() bool {
 	return !q.Groups() && (len(q.Select) == 0 || slices.ContainsFunc(split("select", q.Select, nil), func(it item) bool { return it.text == "*" }))
@@ -133,7 +143,9 @@ func (q Query) Parse(now time.Time) (s Settings, err error) {
 	if s.From, err = parseTime("from", q.From, now, s.Zone); err != nil {
 		return s, err
 	}
-	if s.To, err = parseTime("to", q.To, now, s.Zone); err != nil {
+	if q.EndsNow() {
+		s.Now = now
+	} else if s.To, err = parseTime("to", q.To, now, s.Zone); err != nil {
 		return s, err
 	}
 	if !s.To.IsZero() && s.To.Before(s.From) {

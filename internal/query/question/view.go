@@ -47,6 +47,35 @@ func newView(change func(*columnar.Batch) error) Stateless {
 	}
 }
 
+// begun returns a step that leaves out the rows whose time is after the present. Rows without a time stay.
+func begun(schema *columnar.Schema, program *expr.Program, present *Present) Step {
+	if present.Column != "" {
+		program, _ = expr.Compile(expression(schema, present.Column), schema, expr.Options{}) // it names a column
+	}
+	return viewStep(BegunStep, schema, program.Columns(), func() func(*columnar.Batch) error {
+		var kept []int32
+		eval := program.New()
+		return func(b *columnar.Batch) error {
+			values, faults, err := eval.Run(b)
+			if err != nil {
+				return err
+			}
+			times := columnar.Int64s(values)
+			kept = slices.Grow(kept[:0], b.Rows)
+			for row := range b.Selected() {
+				if times[row] <= present.Last || values.IsNull(int(row)) || faults.Get(row) != nil {
+					kept = append(kept, row)
+				}
+			}
+			if len(kept) < b.Len() {
+				present.LeftOut(b)
+				b.Sel = kept
+			}
+			return nil
+		}
+	})
+}
+
 // timed returns a step that sets the rows' event time, to columnar.MinTime where they have none. A source's
 // event_time would make such rows fail. With watch, only that sees the times, and can read the named columns.
 // Without a program all rows get the same time.

@@ -13,11 +13,17 @@ export const REFRESH_MS = 5000;
 /** Accepts the answer that another viewer has got since this one's last refresh. */
 export const SHARED = { "Cache-Control": `max-age=${REFRESH_MS / 1000}` };
 
+/** Ends a range at the server's present, as a "from" that is a duration ago does by itself. */
+export const UNTIL_NOW = { to: "now" };
+
 /** A rewind or a rebuild changes closed windows too, so every so many refreshes read the whole range. */
 export const WHOLE_EVERY = 12;
 
 /** Tells a note that doubts the answer's figures. @param {string} note */
 export const isWarning = (note) => note.startsWith("figures can be wrong");
+
+/** Reports whether an answer lacks rows because they are dated in the future. @param {Answer} answer */
+export const lacksFuture = (answer) => answer.notes.some((note) => note.startsWith("range: rows that are dated in"));
 
 /** Returns the notes of a kind, one on a line. @param {Answer} answer @param {"incomplete" | "estimated" | "unfinished" | "range"} kind */
 export const notesOn = (answer, kind) => answer.notes.filter((note) => note.startsWith(`${kind}: `)).join("\n");
@@ -78,7 +84,8 @@ export class RepeatedQuery {
   /** @param {AbortSignal} signal */
   async ask(signal) {
     const kept = this.#asked % WHOLE_EVERY && !this.#startHasMoved() ? this.#closed() : null;
-    const query = kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query;
+    const end = this.#windows.lastSeconds ? UNTIL_NOW : {};
+    const query = kept ? { ...this.#query, ...end, from: new Date(kept.until).toISOString() } : this.#query;
     const answer = await ask(query, signal, this.#asked ? SHARED : {});
     const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
     this.#asked++;

@@ -12,6 +12,10 @@ export const ARRIVAL = "(arrival)";
 const ONE_LINE = "(none)";
 const AND = " + ";
 
+const DAY_MS = 86_400_000;
+/** A clock that was never set counts from 1970. */
+export const EARLIEST_PLAUSIBLE_MS = Date.UTC(1971, 0);
+
 /**
  * @typedef {object} Axes
  * @property {string} [x]
@@ -142,6 +146,33 @@ export function windowStep({ columns, rows }, x, period = "") {
 export function leastDistance(numbers) {
   const sorted = [...new Set(numbers)].filter(Number.isFinite).sort((a, b) => a - b);
   return sorted.slice(1).reduce((least, n, i) => Math.min(least, n - sorted[i]), Infinity);
+}
+
+/**
+ * Returns the first and last time of an axis that a few misdated rows do not stretch. It begins with the middle 80 % of
+ * the plausible times and with those of the last day, and takes in each neighbour that is near enough. A pause in the
+ * past can be real, so it must be very long to end the axis. A forecast has no such gap, so it stays.
+ * @param {number[]} times ascending @param {number} step between windows, or Infinity @param {number} now
+ */
+export function usualSpan(times, step, now) {
+  const width = step < Infinity ? step : 0;
+  const present = now + 60_000;
+  const plausible = times.filter((at) => at >= EARLIEST_PLAUSIBLE_MS && at <= present);
+  if (!plausible.length) return [-Infinity, Infinity];
+  const tenth = Math.floor(plausible.length / 10);
+  const current = plausible[plausible.length - 1] >= now - DAY_MS - width;
+  let first = times.indexOf(plausible[tenth]);
+  let last = times.indexOf(plausible[plausible.length - 1 - (current ? 0 : tenth)]);
+  /** @param {number} i a neighbour @param {number} gap */
+  function near(i, gap) {
+    const span = times[last] - times[first] + 2 * width;
+    return gap <= (times[i] > present ? span : Math.max(3 * span, 400 * DAY_MS));
+  }
+  for (;;) {
+    if (first > 0 && near(first - 1, times[first] - times[first - 1])) first--;
+    else if (last < times.length - 1 && near(last + 1, times[last + 1] - times[last])) last++;
+    else return [times[first], times[last]];
+  }
 }
 
 /**

@@ -1,7 +1,8 @@
+import { server } from "../lib/api.js";
 import { fill, h, onResize, patch, set, svg } from "../lib/dom.js";
 import { clip, integer, plural, quantities } from "../lib/format.js";
 import { numberTicks, roundTicks, tickLabels, timeTicks } from "../lib/scale.js";
-import { leastDistance } from "../lib/series.js";
+import { leastDistance, usualSpan } from "../lib/series.js";
 import { add, fold, stack } from "../lib/stack.js";
 import { localTime, offsetName } from "../lib/zone.js";
 
@@ -25,6 +26,7 @@ const MARKS = ["m-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0", "m-3-3h6v6h-6z", "m0-4l4 7h-
  * Chart draws lines or stacked bars over time, or over a number.
  * The pointer or the arrow keys move a crosshair that reads out the
  * values, and the legend hides and shows lines. A line keeps its look while others come and go.
+ * Times far from all others would squeeze the rest into a pixel, so they are drawn only on request.
  */
 export class Chart {
   #options;
@@ -37,6 +39,9 @@ export class Chart {
   #hidden = new Set();
   /** @type {number[]} every x that has a point, ascending */
   #stops = [];
+  /** @type {Set<number>} the times outside the usual span */
+  #strays = new Set();
+  #drawsStrays = false;
   /** @type {number | undefined} the x under the crosshair */
   #cursor;
   #step = Infinity;
@@ -89,6 +94,9 @@ export class Chart {
     this.#nonFinite = nonFinite;
     this.#step = step;
     this.#until = until;
+    const xs = this.#options.x === "number" ? [] : stopsOf(series);
+    const [first, last] = usualSpan(xs, step, server.now());
+    this.#strays = new Set(xs.filter((x) => x < first || x > last));
     this.#series = this.#options.stacked ? fold(series, MAX_SERIES) : series;
     const names = this.#series.slice(0, MAX_SERIES).map((s) => s.name);
     const others = this.#series.length < series.length && names.at(-1);
@@ -102,7 +110,9 @@ export class Chart {
   }
 
   get #visible() {
-    return this.#series.slice(0, MAX_SERIES).filter((s) => !this.#hidden.has(s.name));
+    const shown = this.#series.slice(0, MAX_SERIES).filter((s) => !this.#hidden.has(s.name));
+    if (this.#drawsStrays || !this.#strays.size) return shown;
+    return shown.map((s) => ({ ...s, points: s.points.filter(([x]) => !this.#strays.has(x)) }));
   }
 
   #draw() {
@@ -110,7 +120,7 @@ export class Chart {
     if (!width) return;
     this.#em = Number.parseFloat(getComputedStyle(this.#plot).fontSize);
     const points = this.#visible.flatMap((s) => s.points);
-    this.#stops = [...new Set(points.map(([x]) => x))].sort((a, b) => a - b);
+    this.#stops = stopsOf(this.#visible);
     if (points.length) {
       // By look, so that the layers keep their order when their sizes change.
       const layers =
@@ -248,7 +258,7 @@ export class Chart {
     // The axis names the day only at midnight.
     const { zone } = this.#options;
     const day = (at = 0) => localTime(at, zone).slice(0, 10);
-    const [first, last, today] = [this.#stops[0], this.#stops.at(-1), Date.now()].map(day);
+    const [first, last, today] = [this.#stops[0], this.#stops.at(-1), server.now()].map(day);
     const shifted = this.#options.x !== "number" && offsetName(this.#stops[0], zone) !== "UTC";
     const pastDay = this.#options.x !== "number" && this.#stops.length > 0 && first === last && last !== today;
     patch(
@@ -257,10 +267,23 @@ export class Chart {
       shifted && h("span", { class: "muted" }, zone),
       buttons,
       dashed,
+      this.#strays.size > 0 && this.#straysButton(day),
       more > 0 && h("span", { class: "muted" }, `${integer(more)} more not drawn`),
       this.#nonFinite > 0 &&
         h("span", { class: "muted" }, `${plural(this.#nonFinite, "NaN or infinity", "NaNs or infinities")} not drawn`),
     );
+  }
+
+  /** @param {(at: number) => string} day */
+  #straysButton(day) {
+    const days = [...new Set([...this.#strays].map((at) => day(at)))];
+    const when = days.length > 2 ? `${days[0]} … ${days.at(-1)}` : days.join(", ");
+    const onclick = () => {
+      this.#drawsStrays = !this.#drawsStrays;
+      this.#draw();
+    };
+    const text = `${this.#drawsStrays ? "Hide" : "Show"} ${plural(this.#strays.size, "far-off time")}: ${when}`;
+    return h("button", { type: "button", onclick }, text);
   }
 
   /** @param {PointerEvent} event */
@@ -328,6 +351,11 @@ export class Chart {
     const size = this.#readout.offsetWidth;
     this.#readout.style.left = `${pixel + 12 + size < width ? pixel + 12 : Math.max(0, pixel - 12 - size)}px`;
   }
+}
+
+/** Returns every x that has a point, ascending. @param {Series[]} series */
+function stopsOf(series) {
+  return [...new Set(series.flatMap((s) => s.points.map(([x]) => x)))].sort((a, b) => a - b);
 }
 
 /**

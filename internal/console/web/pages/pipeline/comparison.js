@@ -4,8 +4,8 @@
 import { ApiError, server } from "../../lib/api.js";
 import { plural } from "../../lib/format.js";
 import { periodMs, shift } from "../../lib/period.js";
-import { ask, notesOn, SHARED } from "../../lib/query.js";
-import { reader } from "../../lib/series.js";
+import { ask, notesOn, SHARED, UNTIL_NOW } from "../../lib/query.js";
+import { EARLIEST_PLAUSIBLE_MS, reader } from "../../lib/series.js";
 import { lengthName, shortClock } from "../explore/labels.js";
 import { sourceOf } from "./model.js";
 
@@ -101,7 +101,8 @@ async function survey(reads, from, signal) {
   const column = (name) => (sink.columns.some((c) => c.name === name) ? `$env[${JSON.stringify(name)}]` : name);
   const at = column(time);
   const compute = `oldest: min(${at}), newest: max(${at})${sink.final ? `, open: min(${at}) where not ${column(sink.final)}` : ""}`;
-  const query = { source: sourceOf(pipeline, sink), time, from: sink.table ? "" : iso(from), compute };
+  const since = sink.table ? Math.min(from, EARLIEST_PLAUSIBLE_MS) : from;
+  const query = { source: sourceOf(pipeline, sink), time, from: iso(since), ...UNTIL_NOW, compute };
   const { columns, rows, zone } = await ask(query, signal, SHARED);
   const [oldest, newest, open] = ["oldest", "newest", "open"].map((name) => reader(columns, name, zone)(rows[0]));
   const step = sinkStep(reads);

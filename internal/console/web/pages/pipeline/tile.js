@@ -1,7 +1,7 @@
 import { ApiError, server } from "../../lib/api.js";
 import { fill, h, patch, set } from "../../lib/dom.js";
 import { NONE, plain, quantities } from "../../lib/format.js";
-import { isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
+import { isWarning, lacksFuture, parametersOf, RepeatedQuery, UNTIL_NOW } from "../../lib/query.js";
 import {
   countNonFinite,
   isNumber,
@@ -92,6 +92,7 @@ export class Tile {
     query.match = narrowing.match(sinks);
     query.from = this.#seconds ? `-${this.#seconds}s` : "";
     if (chart.show === "line" && seconds !== undefined) delete query.limit;
+    if (timed && !this.#seconds && showsLatest(chart, query)) Object.assign(query, UNTIL_NOW);
     this.#limit = Number(query.limit ?? Infinity);
     const overWindows = chart.show === "line" && chart.x === sink.time && !query.window && !query.sql;
     const resumes = overWindows && keepsClosedWindows(sink, chart.final);
@@ -127,7 +128,7 @@ export class Tile {
       this.#showNotes.hidden = !notes.length;
       patch(this.#notes, noteList(notes));
       patch(this.#range, this.#extent(answer));
-      patch(this.#labels, figureLabels(answer));
+      patch(this.#labels, figureLabels(answer), lacksFuture(answer) && this.#futureLink());
       const warning = answer.notes.find(isWarning);
       patch(this.#problem, warning && notice("warn", warning));
       this.drawStatus();
@@ -189,6 +190,13 @@ export class Tile {
     return full ? `First ${this.#limit} · ${range}` : range;
   }
 
+  /** Leads to the rows that the chart leaves out because of their dates. */
+  #futureLink() {
+    const { pipeline, sinks, time } = this.reads;
+    const rows = { source: sourceOf(pipeline, sinks[0]), time, from: "-0s", to: "9999-01-01" };
+    return h("span", { class: "future" }, badge("Future rows left out", "info"), " ", exploreLink(rows, "Show them"));
+  }
+
   #toggleNotes() {
     this.#notes.hidden = !this.#notes.hidden;
     set(this.#showNotes, { "aria-expanded": !this.#notes.hidden });
@@ -246,6 +254,14 @@ export class Tile {
   #mount(el) {
     if (el.parentNode !== this.#body) fill(this.#body, el);
   }
+}
+
+/**
+ * Reports whether a chart picks rows or values by the greatest time, which a misdated row would have for years.
+ * @param {SavedChart} chart @param {import("../../lib/query.js").Parameters} query
+ */
+function showsLatest({ x }, { order, limit, compute = "" }) {
+  return (order === `${x} desc` && Boolean(limit)) || /\blast\(/.test(compute);
 }
 
 /** Leaves out the oldest of several stacks, of which a limit may have cut a part. @param {Answer} answer @param {string} [x] */
