@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -57,10 +58,9 @@ func TestAgedHolderOfClosedWindows(t *testing.T) {
 				"b: {from: a, top: {rows: 1, order: [rows desc, window_start]"+test.window+"}}")
 			p.refusesPlan("count()", "count(), cities: count_distinct(city)", "to keep its state, run with --rebuild-state a --rebuild-state b,")
 			p.run("--rebuild-state", "a", "--rebuild-state", "b")
-			p.want("p:b", "--select rows, cities", "rows,cities;2,", "incomplete: b")
-			p.produce("lima 06")
+			p.produce("lima 06", "lima 26")
 			p.run()
-			p.want("p:b", "--select rows", "rows;2", "incomplete: b")
+			p.want("p:b", "--select rows, cities", "rows,cities;2,", "incomplete: b")
 		})
 	}
 }
@@ -83,13 +83,17 @@ func TestAgedWindowsReturnWithTheirShape(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newAgedPipeline(t, test.op)
+			shown := map[bool]int{false: 5, true: 6}[test.op == agedLive] // the last hour is open
 			for range 2 {
 				p.refusesPlan(test.was, test.other, "queries and charts leave out", "`millrace query a`")
 				p.run(rebuildEverything...)
 				p.want("a", "--compute rows: max(rows) --where hour(window_start) == 1", "rows;1")
 				p.edit(test.other, test.was, rebuildEverything...)
-				query(t, "p:a", "--brokers "+p.addr+" --compute rows: sum(rows)").wantAnswer(t, "rows;6", "were changed are left out")
+				query(t, "p:a", "--brokers "+p.addr+" --compute rows: sum(rows)").wantAnswer(t, fmt.Sprint("rows;", shown), "were changed are left out")
 			}
+			p.produce("lima 06")
+			p.run()
+			query(t, "p:a", "--brokers "+p.addr+" --compute rows: sum(rows)").wantAnswer(t, fmt.Sprint("rows;", shown+1))
 		})
 	}
 }
@@ -117,6 +121,7 @@ func TestAgedChangedFunctionIsNoted(t *testing.T) {
 	const note = "incomplete: rows was computed in another way"
 	p := newAgedPipeline(t, agedClosed)
 	p.refusesPlan("count()", "sum(n * 100)", "the values of count() are discarded")
+	p.produce("lima 06")
 	p.run(rebuildEverything...)
 	p.want("p:a", "--select rows", "rows;1;2;1;1;100", note)
 	p.edit("sum(n * 100)", "sum((n*100))")

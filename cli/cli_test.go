@@ -183,19 +183,19 @@ func TestRunGoesOn(t *testing.T) {
 	path := file(t, "counts.yaml", fmt.Sprintf(countPipeline, 10_000))
 	dir := t.TempDir()
 	first := millrace(t, "", "run", path, "--data", dir, "--listen", "none")
-	first.want(t, 0, `"user":"u3"`, "10 000 rows in", dir)
-	if n := strings.Count(first.stdout, "\n"); n != 100 {
-		t.Errorf("%d rows on standard output, want 10 users in 10 windows", n)
+	first.want(t, 0, `"user":"u3"`, "10 000 rows in", "lacks 10 open rows", dir)
+	if n := strings.Count(first.stdout, "\n"); n != 90 {
+		t.Errorf("%d rows on standard output, want 10 users in 9 closed windows", n)
 	}
 	second := millrace(t, "", "run", path, "--data", dir, "--listen", "none")
-	second.want(t, 0, "0 rows in")
+	second.want(t, 0, "0 rows in", "lacks 10 open rows")
 	if second.stdout != "" {
 		t.Errorf("the second run printed rows: %s", second.stdout)
 	}
 	addr, _ := server(t, filepath.Join(dir))
 	o := millrace(t, "", "consume", "counts", "--brokers", addr)
-	if n := strings.Count(o.stdout, "\n"); n != 100 {
-		t.Errorf("%d records in the topic, want 100", n)
+	if n := strings.Count(o.stdout, "\n"); n != 90 {
+		t.Errorf("%d records in the topic, want 90", n)
 	}
 }
 

@@ -34,6 +34,9 @@ func TestUpdatesKeepUnchangedValues(t *testing.T) {
 	change := func(before string, id int, tags, status string, minute int) string {
 		return fmt.Sprintf(`{"before":%s,"after":{"id":%d,"tags":[%q],"status":%q,"at":"2026-01-01T00:0%d:00Z"},"op":"u"}`+"\n", before, id, tags, status, minute)
 	}
+	visit := func(article, minute int) string {
+		return fmt.Sprintf(`{"article":%d,"seen":"2026-01-01T00:0%d:00Z"}`+"\n", article, minute)
+	}
 	const unchanged = "__debezium_unavailable_value"
 	cases := []struct{ name, history, eventTime, table string }{
 		{"latest rows", "", "", "articles"},
@@ -51,8 +54,8 @@ func TestUpdatesKeepUnchangedValues(t *testing.T) {
 			}
 			run()
 			for name, text := range map[string]string{
-				"articles.jsonl": articles + change(`{"id":5}`, 6, "moves", "draft", 3) + change("null", 1, unchanged, "live", 3) + change("null", 2, unchanged, "new", 4),
-				"visits.jsonl":   `{"article":1,"seen":"2026-01-01T00:09:00Z"}` + "\n" + `{"article":5,"seen":"2026-01-01T00:09:00Z"}` + "\n",
+				"articles.jsonl": articles + change(`{"id":5}`, 6, "moves", "draft", 3) + change("null", 1, unchanged, "live", 3) + change("null", 2, unchanged, "new", 4) + change("null", 7, "last", "new", 8),
+				"visits.jsonl":   visit(1, 7) + visit(5, 7) + visit(9, 9),
 			} {
 				if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 					t.Fatal(err)

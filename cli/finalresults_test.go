@@ -59,8 +59,9 @@ func (j changingJob) rewindAsAdvised(o outcome) {
 func TestNewFileLeavesFinalResults(t *testing.T) {
 	j := newTills(t)
 	j.write("a.log", saleAt("09:10", 400), saleAt("09:40", 600), saleAt("10:20", 70))
-	j.runLate(hourlySums, "0", "1000 70")
-	j.write("b.log", saleAt("09:30", 5), saleAt("10:05", 30))
+	j.runLate(hourlySums, "0", "1000")
+	j.write("a.log", saleAt("09:10", 400), saleAt("09:40", 600), saleAt("10:20", 70), saleAt("12:00", 1))
+	j.write("b.log", saleAt("09:30", 5), saleAt("10:05", 30), saleAt("12:00", 2))
 	o := j.runLate(hourlySums, "1", "100")
 	o.want(t, exitOK, "b.log")
 	status := []string{"pipeline", "status", "tills", "--data", j.path("data")}
@@ -80,10 +81,10 @@ func TestLongerWaitLeavesFinalResults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			j, sales := newTills(t), []string{saleAt("09:10", 400), saleAt("09:40", 600), saleAt("10:20", 70)}
 			j.write("a.log", sales...)
-			j.runLate(hourlySums, "0", "1000 70")
+			j.runLate(hourlySums, "0", "1000")
 			j.write("a.log", append(sales, saleAt("09:55", 5), saleAt("14:00", 30))...)
-			j.rewindAsAdvised(j.runLate(edited, "1", "30"))
-			j.runLate(edited, "0", "1005 30 70")
+			j.rewindAsAdvised(j.runLate(edited, "1", "70"))
+			j.runLate(edited, "0", "1005 70")
 		})
 	}
 }
@@ -94,14 +95,14 @@ func TestRebuildOpensWindows(t *testing.T) {
 		"wider": {strings.Replace(hourlySums, "1h", "1d", 1), "1075"},
 		"behind rows that wait": {
 			"  once: {from: sales, dedup: {by: [amount], within: 1m, lateness: 50m}}\n" + strings.NewReplacer("from: sales", "from: once", "sum(amount)", "sum(amount + 0)").Replace(hourlySums),
-			"1005",
+			"1005 70",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			j, sales := newTills(t), []string{saleAt("09:10", 400), saleAt("09:40", 600), saleAt("10:20", 70)}
 			j.write("a.log", sales...)
-			j.runLate(hourlySums, "0", "1000 70")
-			j.write("a.log", append(sales, saleAt("09:55", 5))...)
+			j.runLate(hourlySums, "0", "1000")
+			j.write("a.log", append(sales, saleAt("09:55", 5), strings.Replace(saleAt("03:00", 1), "01T", "02T", 1))...)
 			j.runLate(c.edited, "0", c.want, "--rebuild-state", "all")
 		})
 	}

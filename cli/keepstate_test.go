@@ -45,6 +45,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("unbounded-chain", r.keepUnboundedChain)
 	t.Run("corrected", r.keepCorrected)
 	t.Run("expiring", r.keepExpiring)
+	t.Run("provisional", r.keepProvisional)
 	t.Run("positions", r.keepPositions)
 	t.Run("rules", r.keepRules)
 	t.Run("carried-rules", r.keepCarriedRules)

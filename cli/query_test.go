@@ -319,13 +319,17 @@ func TestQueryOfTopics(t *testing.T) {
 	days = strings.Replace(days, "    event_time: # when a row happened\n", "    event_time:\n      out_of_order: 1h\n", 1) // for a stream
 	days = "pipeline: sales_query\nsources:" + strings.Replace(days, "stdout: {}", "topic: days", 1)
 	pipeline := file(t, "p.yaml", days)
-	for _, more := range []string{"", "2026-03-29T22:20:00Z,Lima,1.00,1\n"} {
-		if err := os.WriteFile(sales, []byte(queriedSales+more), 0o644); err != nil {
+	sold := queriedSales
+	sellAt := func(at string) {
+		sold += at + ",Lima,1.00,1\n"
+		if err := os.WriteFile(sales, []byte(sold), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
 	}
-	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3")
+	millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
+	sellAt("2026-03-29T22:20:00Z")
+	millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
+	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2", "only when it closes")
 	// The topic keeps the rows of each version. A renamed column broke queries, and a new window doubled the sum.
 	edit := func(from, to string, flags ...string) {
 		days = strings.Replace(days, from, to, 1)
@@ -334,10 +338,12 @@ func TestQueryOfTopics(t *testing.T) {
 	edit("count:", "trips:")
 	query(t, "sales_query:groups", on+" --select trips").want(t, 0, "older records lack trips")
 	edit("tumbling: 1d", "tumbling: 7d", "--rebuild-state", "groups")
+	sellAt("2026-04-10T12:00:00Z")
 	edit("sinks:", "charts: {all: {from: answer, show: table}}\nsinks:")
 	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;5", "are left out")
+	sellAt("2026-04-25T12:00:00Z")
 	edit("tumbling: 7d", "tumbling: 7d, zone: Asia/Tokyo", "--rebuild-state", "groups")
-	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;5", "are left out")
+	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;1", "are left out")
 	millrace(t, "", "topic", "delete", "days", "-b", addr).want(t, 0)
 	millrace(t, "", "topic", "create", "days", "-b", addr).want(t, 0)
 	produce("days", `a {"window_start":"2026-01-01T00:00:00Z","window_end":"2026-01-08T00:00:00Z","trips":7}`)

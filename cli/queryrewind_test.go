@@ -2,6 +2,8 @@ package cli
 
 import (
 	"fmt"
+	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +17,8 @@ sources:
   in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
   untimed: {topic: {name: copy, end: latest}, schema: {n: int64}}
 operators:
-  named: {from: in, set: {key: city}}
+  cities: {from: in, filter: city != 'end'} # that row only closes windows
+  named: {from: cities, set: {key: city}}
   visits: {from: named, aggregate: {by: [key], window: {session: 70m}, compute: {n: sum(n)}}}
   first: {from: named, top: {by: [key], rows: 9, order: at, window: {tumbling: 2h}}}
   unique: {from: named, dedup: {by: [key, at], within: 1m}}
@@ -56,12 +59,13 @@ func newQueriedPipeline(t *testing.T, text string) *queriedPipeline {
 	return &queriedPipeline{t, addr, text, t.TempDir()}
 }
 
-// produce adds a row for each "city hour", and returns a time between them and the next.
+// produce adds a row for each "city hour", where the hours count on through the days. It returns a time between them and the next.
 func (p *queriedPipeline) produce(rows ...string) string {
 	var lines strings.Builder
 	for _, row := range rows {
 		city, hour, _ := strings.Cut(row, " ")
-		fmt.Fprintf(&lines, `{"city":%q,"n":1,"at":"2026-01-01T%s:00:00Z"}`+"\n", city, hour)
+		hours, _ := strconv.Atoi(hour)
+		fmt.Fprintf(&lines, `{"city":%q,"n":1,"at":"2026-01-%02dT%02d:00:00Z"}`+"\n", city, 1+hours/24, hours%24)
 	}
 	for _, topic := range queriedInputs {
 		millrace(p.t, lines.String(), "produce", topic, "-b", p.addr).want(p.t, 0)
@@ -104,7 +108,7 @@ func TestQueryCountsRewoundResultsOnce(t *testing.T) {
 	want := func(sum int, doubted bool) {
 		t.Helper()
 		p.wantSum(sum, false, windows...)
-		p.wantSum(sum, doubted, streams...)
+		p.wantSum(sum+1, doubted, streams...)
 	}
 	p.produce("oslo 01", "lima 02")
 	p.run()
@@ -112,13 +116,14 @@ func TestQueryCountsRewoundResultsOnce(t *testing.T) {
 	p.produce("lima 05", "lima 06")
 	p.run()
 	late := nextMillisecond()
-	p.produce("lima 07", "lima 10")
+	p.produce("lima 07", "lima 10", "end 14")
 	p.run()
 	want(6, false)
 
 	p.text = strings.Replace(p.text, "key: city", "key: upper(city)", 1)
 	p.rewind(late)
-	p.wantSum(6, false, "days", "hours", "plain") // nothing is written again yet
+	p.wantSum(6, false, "days", "hours") // nothing is written again yet
+	p.wantSum(7, false, "plain")
 	p.rewind(early)
 	p.run()
 	want(6, false)
@@ -169,11 +174,12 @@ func TestQueryOfAnOpenWindowAfterRewinds(t *testing.T) {
 	untilOutput(t, "n\n3\n", "query", "p:sessions", "-b", p.addr, "--compute", "n: sum(n)", "-o", "csv")
 }
 
-// A rebuild wrote the provisional results of a file's last window again, under their new keys.
+// A window counts once, also if a rebuild has changed its keys.
 func TestQueryAfterAKeyHasAnotherExpression(t *testing.T) {
 	testseed.Slow(t)
 	t.Parallel()
-	sales := file(t, "sales.csv", "city,at\nlima,2026-01-01T01:00:00Z\nlima,2026-01-01T02:00:00Z\n")
+	const rows = "city,at\nlima,2026-01-01T01:00:00Z\nlima,2026-01-01T02:00:00Z\n"
+	sales := file(t, "sales.csv", rows)
 	p := newQueriedPipeline(t, `pipeline: p
 sources: {in: {file: `+sales+`, format: csv, schema: {city: string, at: timestamp}, event_time: {field: at, out_of_order: 0s}}}
 operators:
@@ -183,15 +189,20 @@ sinks: {hours: {from: hourly, topic: hours}}`)
 	p.run()
 	p.text = strings.Replace(p.text, "other: 1", "other: 2", 1)
 	p.run("--rebuild-state", "hourly")
-	p.wantSum(2, false, "hours")
+	p.wantSum(1, false, "hours")
 	for _, edit := range [][2]string{{"trim(", "upper("}, {`"x"`, `"y"`}} {
 		p.text = strings.Replace(p.text, edit[0], edit[1], 1)
 		p.run("--rebuild-state", "hourly")
-		p.wantSum(2, false, "hours")
+		p.wantSum(1, false, "hours")
 		p.rewind("earliest")
 		p.run()
-		p.wantSum(2, false, "hours")
+		p.wantSum(1, false, "hours")
 	}
+	if err := os.WriteFile(sales, []byte(rows+"lima,2026-01-01T03:00:00Z\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	p.run()
+	p.wantSum(2, false, "hours")
 }
 
 // The results of input that is gone are not written again, so the topic has their only copy.
@@ -215,15 +226,16 @@ func TestRewindFitsWindowsToAZone(t *testing.T) {
 sources:
   in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}
 operators:
-  closed: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}}}
-  changing: {from: in, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}, emit: on_change}}
+  evening: {from: in, filter: hour(at) > 12}
+  closed: {from: evening, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}}}
+  changing: {from: evening, aggregate: {window: {tumbling: 2h}, compute: {n: sum(n)}, emit: on_change}}
 sinks:
   hours: {from: closed, topic: hours}
   drafts: {from: changing, topic: drafts}
 `)
 	sinks := []string{"p:hours", "p:drafts"}
 	byDay := "--brokers " + p.addr + " --window 1d --zone Asia/Kolkata --compute n: sum(n) --select window_start,n"
-	p.produce("oslo 18", "oslo 19", "oslo 23") // India's day begins at 18:30
+	p.produce("oslo 18", "oslo 19", "oslo 23", "oslo 26") // India's day begins at 18:30
 	p.run()
 	for _, sink := range sinks {
 		query(t, sink, byDay).wantAnswer(t, "window_start,n;2025-12-31T18:30:00Z,2;2026-01-01T18:30:00Z,1", "write zone: Asia/Kolkata", "rewind the pipeline to earliest")

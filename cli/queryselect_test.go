@@ -151,15 +151,15 @@ sinks:
 `)
 	p.produce("lima 01", "oslo 01")
 	p.run()
-	p.produce("oslo 02")
+	p.produce("oslo 02", "pisa 25")
 	p.run()
 	p.command("topic create shop.stock --config cleanup.policy=compact")
 	p.send("shop.stock", `lima {"n":9}`, `oslo {"n":7}`, `riga {"n":7}`, `lima {"n":3}`)
 
-	p.want("SELECT * FROM 'p:dated' JOIN 'p:totals' USING (city) ORDER BY 1", "", "city,n,total;lima,1,1;oslo,2,2") // no outdated result
+	p.want("SELECT * FROM 'p:dated' JOIN 'p:totals' USING (city) ORDER BY 1", "", "city,n,total;lima,1,1;oslo,2,2")
 	p.want("SELECT DISTINCT * FROM Shop.Stock", "", "n;3;7")
 	p.want("SELECT count(*) FROM shop.stock", "--records", "count;4")
-	p.want(`SELECT count(*) FROM "in" a, 'in' b, shop.stock`, "", "count;27")
+	p.want(`SELECT count(*) FROM "in" a, 'in' b, shop.stock`, "", "count;48")
 	p.want(sql("SELECT land, stock.n FROM shop.stock JOIN CITIES ON lower(city) = record_key ORDER BY 1"), "", "land,n;Latvia,7;Peru,3")
 	on := "--brokers " + p.addr
 	query(t, "SELECT * FROM totals, nowhere", on).want(t, 1, "sql:1:23: the topic nowhere does not exist")

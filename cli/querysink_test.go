@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/testkit/testseed"
-	"github.com/millrace/millrace/internal/testkit/testwait"
 )
 
 func (p *queriedPipeline) edit(from, to string, flags ...string) {
@@ -67,64 +66,6 @@ func (p *queriedPipeline) send(topic string, records ...string) {
 }
 
 const queriedRows = "pipeline: p\nsources:\n  in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: {field: at, out_of_order: 0s}}\n"
-
-// Each run over grown input wrote the open windows again. Unless the sink had a plain key, a query counted every copy.
-func TestQueryLeavesOutOutdatedResults(t *testing.T) {
-	t.Parallel()
-	cities := file(t, "cities.csv", "city,land\nlima,pe\noslo,no\n")
-	p := newQueriedPipeline(t, queriedRows+`  cities: {file: `+cities+`, format: csv, schema: {city: string, land: string}, table: {key: city}}
-operators:
-  daily: {from: in, aggregate: {by: city, window: {tumbling: 1d}, compute: {n: sum(n)}}}
-  counts: {from: in, aggregate: {by: city, window: {tumbling: 1d}, compute: {rows: count()}}}
-  placed: {from: {left: daily, right: cities}, join: {on: city}}
-  paired: {from: {left: daily, right: counts}, join: {on: [city, window_start, window_end], within: 0s, keep: full}}
-  dated: {from: daily, map: {day: date(window_start), n: n}}
-  odd: {from: daily, filter: n % 2 == 1}
-  parity: {from: daily, map: {odd: n % 2 == 1}}
-  best: {from: daily, top: {rows: 1, order: n desc, window: input}}
-sinks:
-  placed: {from: placed, topic: placed}
-  paired: {from: paired, topic: {name: paired, headers: {city: city}}}
-  dated: {from: dated, topic: hours}
-  odd: {from: odd, topic: odd}
-  parity: {from: parity, topic: parity}
-  best: {from: best, topic: best}
-`)
-	p.produce("lima 01", "oslo 01")
-	p.run()
-	p.produce("oslo 02")
-	p.run()
-	p.wantSum(3, false, "placed", "paired", "dated")
-	p.want("p:odd", "--select city,n", "city,n;lima,1")
-	p.want("p:best", "--select city,n", "city,n;oslo,2")
-	p.want("p:parity", "--order odd", "odd;false;true") // one of two equal rows is outdated
-	p.want("p:placed", "--where city == 'oslo' --compute n: last(n)", "n;2")
-
-	p.produce("oslo 03")
-	p.run()
-	p.want("p:parity", "--order odd", "odd;true;true") // and has come back
-	p.command("topic trim parity --before 2")
-	p.want("p:parity", "", "odd;true", "incomplete: topic parity has deleted")
-
-	published := func() string { // for that topic
-		o := query(t, "p.pipeline-status", "--brokers "+p.addr+` --where record_key startsWith "outdated/parity/" --compute n: count() --skip-errors`)
-		o.want(t, 0)
-		return strings.TrimSpace(strings.TrimPrefix(o.stdout, "n\n"))
-	}
-	if n := published(); n != "2" {
-		t.Errorf("the status topic has %q records of outdated rows, want 2", n)
-	}
-	p.command("topic trim parity --before end")
-	// If the brokers are slow, a run leaves this to the next.
-	testwait.Until(t, "a run to delete the records of outdated rows", func() bool {
-		p.run()
-		return published() == "0"
-	})
-
-	p.edit("tumbling: 1d", "tumbling: 2d", "--rebuild-state", "all")
-	p.want("p:placed", "--compute n: sum(n)", "n;4", "are left out")
-	p.want("p:best", "--select n", "n;3", "are left out")
-}
 
 // After an edit, a query failed at records that a refresh had replaced, or exchanged the values of CSV.
 func TestQueryDecodesEachRecordByItsVersion(t *testing.T) {
@@ -208,7 +149,7 @@ charts:
 	p.command("topic create -p 1 open")
 	p.command("topic create -p 1 table -c retention.ms=604800000")
 	const remedy = "config set topic/table cleanup.policy=compact"
-	p.produce("lima 01", "oslo 02", "oslo 03", "oslo 04")
+	p.produce("lima 01", "oslo 02", "oslo 03", "oslo 04", "pisa 05")
 	path := file(t, "p.yaml", p.text)
 	millrace(t, "", "lint", path, "--connect", "-b", p.addr).want(t, exitUsage, remedy)
 	millrace(t, "", "plan", path, "-b", p.addr).want(t, exitFailed, remedy)
@@ -229,13 +170,13 @@ charts:
 	p.command("plan FILE").want(t, 0, "its topic has deleted records")
 	p.command(remedy)
 	p.run()
-	p.want("p:table", "", "city,n;lima,1;oslo,3")
+	p.want("p:table", "", "city,n;lima,1;oslo,3;pisa,1")
 	if o := p.command("plan FILE"); strings.Contains(o.stdout+o.stderr, "deleted") || strings.Contains(o.stderr, remedy) {
 		t.Errorf("after the remedies:\n%s%s", o.stdout, o.stderr)
 	}
 	p.want("p:open", "--select n", "n", "incomplete: topic open") // its closed windows take a backfill
 	p.run("--rebuild-state", "open")
-	p.want("p:open", "--compute n: sum(n)", "n;4")
+	p.want("p:open", "--compute n: sum(n)", "n;5")
 }
 
 // The range of a table by day applied to the time of writing.

@@ -71,17 +71,19 @@ func TestRebuildFromFiles(t *testing.T) {
 	j.write("a.log", saleAt("00:10", 7), saleAt("01:10", 10))
 	j.write("b.log", saleAt("01:15", 100))
 	j.write("c.log", saleAt("01:15", 5))
-	j.run("count()", `{"n":1}`, `{"n":3}`)
+	j.run("count()", `{"n":1}`)
 	j.must(os.Rename(j.path("a.log"), j.path("a.log.1")))
 	j.write("a.log", saleAt("01:20", 1000))
-	j.run("count()", `{"n":4}`)
+	j.run("count()")
 
 	j.must(os.Rename(j.path("b.log"), j.path("b.done")))
 	j.write("d.log", saleAt("01:30", 10000))
 	j.must(os.Remove(j.path("c.log")))
 	j.plan("sum(amount)").want(t, exitFailed, "sales again, about 4 rows", "missing or rewritten: "+j.path("c.log"), "no longer has about 1 row")
 	millrace(t, "", "run", j.version("sum(amount)"), "--data", j.path("data"), "--listen", "none", "--admin-listen", "none", "--rebuild-state", "all", "--accept-gap").
-		want(t, exitOK, `{"n":11110}`)
+		want(t, exitOK, "lacks 1 open row")
+	j.write("e.log", saleAt("03:00", 1)) // supersedes the others
+	j.run("sum(amount)", `{"n":11110}`)
 	j.run("sum(amount)")
 
 	j.text = strings.Replace(j.text, "DIR/*.log", os.DevNull, 1)
@@ -171,7 +173,7 @@ COMPUTE, aggregate: {compute: {n: sum(staff)}}}
 func TestRewindSparesWindowsOfDeletedFiles(t *testing.T) {
 	testseed.Slow(t)
 	t.Parallel()
-	j := changingJob{t, t.TempDir(), strings.Replace(hourlySales, "{from: result, stdout: {}, format: json}", "{from: hourly, topic: out}", 1)}
+	j := changingJob{t, t.TempDir(), strings.NewReplacer("{from: result, stdout: {}, format: json}", "{from: hourly, topic: out}", "COMPUTE}", "COMPUTE}, emit: on_change").Replace(hourlySales)}
 	data := []string{"--data", j.path("data")}
 	rewindAndCount := func(flags ...string) outcome {
 		millrace(t, "", slices.Concat([]string{"pipeline", "rewind", j.version("count()"), "--to", "earliest", "--yes"}, data, flags)...).want(t, exitOK)

@@ -162,7 +162,7 @@ sinks:
 	j.do("run", version).want(t, exitOK)
 	j.wantTable("sizes", 1, "2,1", "220,1")
 	j.write("sales.csv", append(slices.Clone(someSales), "a,218,2026-01-01 11:20")...)
-	j.do("run", version).want(t, exitOK, "0 late", "sink hours holds 1 row that earlier runs wrote")
+	j.do("run", version).want(t, exitOK, "0 late", "sink hours lacks 1 open row")
 	j.wantTable("sizes", 1, "220,2")
 	j.do("run", version).want(t, exitOK, "0 out", "0 epochs")
 }

@@ -120,6 +120,11 @@ func TestSpilledReleaseResumes(t *testing.T) {
 		for _, dir := range []string{old, whole} {
 			t.Chdir(dir)
 			writeVisits(t, dir, 2)
+			visits, err := os.ReadFile("visits.jsonl")
+			closesTheDay := `{"user": 0, "page": "/", "at": "2026-01-02T00:01:00Z"}` + "\n"
+			if err := errors.Join(err, os.WriteFile("visits.jsonl", append(visits, closesTheDay...), 0o644)); err != nil {
+				t.Fatal(err)
+			}
 			millrace(t, "", "run", filepath.Join(filepath.Dir(archive), "spilled.yaml"), "--data", "data", "--listen", "none").want(t, 0)
 		}
 		for name, key := range map[string]int{"totals.csv": 2, "once.csv": 1, "best.csv": 1} {

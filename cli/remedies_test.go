@@ -100,6 +100,7 @@ sinks: {out: {from: o, stdout: {}, format: json}}`
 	for ms := range 200 {
 		rows += fmt.Sprintf("{\"at\":%d}\n", 3_599_800+ms)
 	}
+	rows += "{\"at\":3602000}\n"
 	inFolder(t, map[string]string{"in.jsonl": rows, "p.yaml": fmt.Sprintf(pipeline, "0s")})
 	run := []string{"run", "p.yaml", "--data", "data", "--listen", "none", "-q"}
 	first := millrace(t, "", run...)

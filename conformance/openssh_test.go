@@ -22,8 +22,8 @@ func TestSSHBruteforceOnARealLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), program, "run", "../examples/ssh-bruteforce/pipeline.yaml", "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")
-	cmd.Env = append(os.Environ(), "AUTH_LOG="+dir+"OpenSSH_2k.log", "YEAR=2024")
+	cmd := exec.CommandContext(t.Context(), program, "run", "../examples/ssh-bruteforce/pipeline.yaml", "--listen", "none", "--admin-listen", "none")
+	cmd.Env = append(os.Environ(), "AUTH_LOG="+dir+"OpenSSH_2k.log", "YEAR=2024", "TMPDIR="+t.TempDir())
 	cmd.Stderr = t.Output()
 	printed, err := cmd.Output()
 	if err != nil {

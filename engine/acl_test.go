@@ -127,7 +127,7 @@ func TestRightsMissing(t *testing.T) {
 	if err := run(); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := readTopic(t, admin, "out"), expected(src.splits); !slices.Equal(got, want) {
+	if got, want := readTopic(t, admin, "out"), closedSums(src.splits); !slices.Equal(got, want) {
 		t.Errorf("the topic differs: %d rows, want %d", len(got), len(want))
 	}
 }
@@ -207,7 +207,7 @@ func TestRightsTakenMeanwhile(t *testing.T) {
 	if p.Stats().Aborts == 0 {
 		t.Error("nothing was refused: the test tests nothing")
 	}
-	if got, want := readTopic(t, admin, "out"), expected(src.splits); !slices.Equal(got, want) {
+	if got, want := readTopic(t, admin, "out"), closedSums(src.splits); !slices.Equal(got, want) {
 		t.Errorf("the topic differs: %d rows, want %d", len(got), len(want))
 	}
 }

@@ -133,20 +133,21 @@ func TestBacklogPausesARefresh(t *testing.T) {
 	}
 }
 
-// The ledger stands before the outbox, and the error rows of deliveries are never provisional.
+// Open windows stay out of the outbox, and the error rows of deliveries are never provisional.
 func TestBoundedRunsThroughAnOutbox(t *testing.T) {
 	t.Parallel()
 	cluster, dir, r := newCluster(t), t.TempDir(), newRemote(t)
-	rows := []memRow{{"a", 1, 100}, {"b", 13, 200}, {"a", 2, 5100}, {"a", 4, 9100}}
+	rows := []memRow{{"a", 1, 100}, {"b", 13, 200}, {"a", 2, 5100}, {"a", 4, 9100}, {"end", 0, 20_000}}
 	for _, run := range []struct {
 		input      int
 		want       []string
 		errorRows  int
 		deliveries int
 	}{
-		{2, []string{"a 1000 1"}, 1, 1},
-		{2, []string{"a 1000 1"}, 0, 1},
-		{4, []string{"a 1000 1", "a 6000 2", "a 10000 4"}, 0, 2},
+		{2, nil, 0, 0},
+		{3, []string{"a 1000 1"}, 1, 1},
+		{3, []string{"a 1000 1"}, 0, 1},
+		{5, []string{"a 1000 1", "a 6000 2", "a 10000 4"}, 0, 2},
 	} {
 		g := newTestGraph("bounded", &memSource{step: 1, splits: [][]memRow{rows[:run.input]}})
 		g.graph.Nodes[3].OnError.Action = dsl.Route
@@ -156,8 +157,8 @@ func TestBoundedRunsThroughAnOutbox(t *testing.T) {
 		if got := r.got(); !slices.Equal(got, run.want) || len(r.sizes()) != run.deliveries || p.Status() != StatusEnded {
 			t.Errorf("after a run that is %s the target has %v from %d deliveries", p.Status(), got, len(r.sizes()))
 		}
-		if got := g.fails.sorted(); len(got) != run.errorRows || nodeOf(p.Stats(), "errors_out").Outdated > 0 {
-			t.Errorf("the error rows are %v, and %d are outdated", got, nodeOf(p.Stats(), "errors_out").Outdated)
+		if got := g.fails.sorted(); len(got) != run.errorRows || nodeOf(p.Stats(), "errors_out").HeldBack > 0 {
+			t.Errorf("the error rows are %v, and %d are held back", got, nodeOf(p.Stats(), "errors_out").HeldBack)
 		}
 	}
 }

@@ -57,7 +57,7 @@ sinks:
   out: {from: short, keep: {}}
   %s
 `, strings.ReplaceAll(test.verbs, "; ", "\n  "), test.from, test.sinks), map[string]*memSource{
-			"clicks": {step: 1 + rng.IntN(30), splits: [][]memRow{clicks}}, "users": {step: 1 + rng.IntN(10), splits: [][]memRow{users}},
+			"clicks": {step: 1 + rng.IntN(30), splits: closedAt(400, clicks)}, "users": {step: 1 + rng.IntN(10), splits: closedAt(300, users)},
 		})
 		got := j.run(0)
 		j.want(got["out"], want...)
@@ -92,21 +92,22 @@ sinks:
 	}
 	sources := map[string]*memSource{"clicks": clicks, "users": users}
 	j := &memJob{t: t, yaml: "pipeline: job\n" + yaml, sources: sources, cluster: cluster, dir: t.TempDir()}
-	j.want(j.run(0)["out"], "1 7", "2 7", "3 7")
+	j.want(j.run(0)["out"], "1 7")
 	users.splits[0] = append(users.splits[0], memRow{"a", 9, 50})
-	j.want(j.run(0)["out"], "3 9")
+	j.want(j.run(0)["out"], "2 7")
 
 	// Too many rows to wait.
 	const many = 60_000 // twice as many as wait for a table that has ended
 	for n := range int64(many) {
 		clicks.splits[0] = append(clicks.splits[0], memRow{"b", n, 100 + n})
 	}
+	clicks.splits = closedAt(200+many, clicks.splits...)
 	j.want(j.run(0)["out"], lookedUp(0, many, 8)...)
 	if strings.Contains(j.log.String(), "lack them") {
 		t.Errorf("a warning although no change was too late: %s", &j.log)
 	}
 	users.splits[0] = append(users.splits[0], memRow{"b", 10, 70})
-	j.want(j.run(0)["out"])
+	j.want(j.run(0)["out"], "3 9")
 	if !strings.Contains(j.log.String(), "the rows that joined has joined up to then lack them") {
 		t.Errorf("no warning of the change that came too late: %s", &j.log)
 	}

@@ -94,8 +94,8 @@ func TestAReadFailsDuringACommit(t *testing.T) {
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := g.sums.sorted(); !slices.Equal(got, expected(src.splits)) || p.Stats().Aborts != 1 {
-			t.Errorf("%d sums after %d aborts:\n%v, not\n%v", len(got), p.Stats().Aborts, got, expected(src.splits))
+		if got := g.sums.sorted(); !slices.Equal(got, closedSums(src.splits)) || p.Stats().Aborts != 1 {
+			t.Errorf("%d sums after %d aborts:\n%v, not\n%v", len(got), p.Stats().Aborts, got, closedSums(src.splits))
 		}
 	})
 }
@@ -174,7 +174,7 @@ func TestATransientEOFDoesNotEndASplit(t *testing.T) {
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got, want := g.sums.sorted(), expected(src.splits); !slices.Equal(got, want) {
+		if got, want := g.sums.sorted(), closedSums(src.splits); !slices.Equal(got, want) {
 			t.Errorf("the sums are\n%v, want\n%v", got, want)
 		}
 	})

@@ -33,7 +33,7 @@ func TestTheLogComesBack(t *testing.T) {
 	if err := p.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := g.sums.sorted(), expected(src.splits); !slices.Equal(got, want) {
+	if got, want := g.sums.sorted(), closedSums(src.splits); !slices.Equal(got, want) {
 		t.Errorf("sums differ: %d rows, want %d", len(got), len(want))
 	}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // TestGrownInput: a log is read every night. The second run used to refuse, or to drop as
-// late, all that was new: the first had closed every window there will ever be.
+// late, all that was new: the first had closed every window there will ever be. Later each run
+// appended the open windows again.
 func TestGrownInput(t *testing.T) {
 	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
@@ -19,12 +20,13 @@ func TestGrownInput(t *testing.T) {
 	for _, night := range []struct {
 		rows []memRow
 		want []string
+		held int64
 	}{
-		{[]memRow{{"a", 1, 10_100}, {"a", 2, 12_100}, {"b", 4, 12_200}}, []string{"a 11000 1", "a 13000 2", "b 13000 4"}},
-		{nil, nil},
-		{[]memRow{{"a", 8, 12_300}}, []string{"a 13000 10"}}, // b's window is the same
-		{[]memRow{{"a", 16, 14_100}}, []string{"a 15000 16"}},
-		{nil, nil},
+		{[]memRow{{"a", 1, 10_100}, {"a", 2, 12_100}, {"b", 4, 12_200}}, []string{"a 11000 1"}, 2},
+		{nil, nil, 2},
+		{[]memRow{{"a", 8, 12_300}}, nil, 2},
+		{[]memRow{{"a", 16, 14_100}}, []string{"a 13000 10", "b 13000 4"}, 1},
+		{nil, nil, 1},
 	} {
 		src.splits = [][]memRow{append(slices.Concat(src.splits...), night.rows...)}
 		g := newTestGraph("nightly", src)
@@ -36,6 +38,9 @@ func TestGrownInput(t *testing.T) {
 		p.Close()
 		if got := g.sums.sorted(); !slices.Equal(got, night.want) || len(g.late.rows) > 0 {
 			t.Errorf("%d rows: sums %v, want %v; late %v", len(src.splits[0]), got, night.want, g.late.rows)
+		}
+		if held := nodeOf(p.Stats(), "out").HeldBack; held != night.held {
+			t.Errorf("%d rows: %d sums are held back, want %d", len(src.splits[0]), held, night.held)
 		}
 		if night.rows == nil && p.Stats().Commits > 0 {
 			t.Errorf("nothing was new, and epoch %d committed after %d", p.Stats().Epoch, before)
@@ -60,9 +65,9 @@ func TestFileOfEarlierTimes(t *testing.T) {
 		p.Close()
 		all = append(all, g.sums.sorted()...)
 		late += len(g.late.rows)
-		src.splits = append(src.splits, []memRow{{"a", 4, 20_200}, {"a", 8, 25_050}})
+		src.splits = closedAt(30_000, src.splits[0], []memRow{{"a", 4, 20_200}, {"a", 8, 25_050}})
 	}
-	if want := []string{"a 21000 1", "a 26000 2", "a 26000 10"}; !slices.Equal(all, want) || late != 1 {
+	if want := []string{"a 21000 1", "a 26000 10"}; !slices.Equal(all, want) || late != 1 {
 		t.Errorf("sums %v, want %v; %d rows are late", all, want, late)
 	}
 }

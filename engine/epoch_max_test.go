@@ -35,7 +35,7 @@ func TestEpochMaxHoldsInABacklog(t *testing.T) {
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Equal(g.sums.sorted(), expected(src.splits)) {
+		if !slices.Equal(g.sums.sorted(), closedSums(src.splits)) {
 			t.Error("the sums differ")
 		}
 		fitting := int64(tasks * epochMax / perRow)

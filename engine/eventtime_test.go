@@ -17,7 +17,7 @@ import (
 // of a batch lacked one, the batch went on whole, into windows of 1970.
 func TestNoEventTime(t *testing.T) {
 	t.Parallel()
-	src := &memSource{step: 2, splits: [][]memRow{{{"a", 1, noTime}, {"a", 2, noTime}, {"a", 4, 15_000}, {"a", 8, noTime}}}}
+	src := &memSource{step: 2, splits: [][]memRow{{{"a", 1, noTime}, {"a", 2, noTime}, {"a", 4, 15_000}, {"a", 8, noTime}, {"end", 0, 20_000}}}}
 	g := newTestGraph("untimed", src)
 	p := openPipeline(t, g, newCluster(t), t.TempDir())
 	defer p.Close()
@@ -46,11 +46,11 @@ func TestMaxAhead(t *testing.T) {
 		rows []memRow
 		want []string
 	}{
-		"in the middle": {at(10_000, 50_000, 10_100, 11_100), []string{"a 11000 5", "a 12000 8"}},
-		"first":         {at(50_000, 10_000, 11_100), []string{"a 11000 2", "a 12000 4"}},
-		"two":           {at(10_000, 50_000, 50_010, 11_100), []string{"a 11000 1", "a 12000 8"}},
-		"a pause":       {at(10_000, 50_000, 50_010, 51_100), []string{"a 11000 1", "a 51000 6", "a 52000 8"}},
-		"last":          {at(10_000, 11_100, time.Now().Add(time.Hour).UnixMicro()), []string{"a 11000 1", "a 12000 2"}},
+		"in the middle": {at(10_000, 50_000, 10_100, 11_100, 13_000), []string{"a 11000 5", "a 12000 8"}},
+		"first":         {at(50_000, 10_000, 11_100, 13_000), []string{"a 11000 2", "a 12000 4"}},
+		"two":           {at(10_000, 50_000, 50_010, 11_100, 13_000), []string{"a 11000 1", "a 12000 8"}},
+		"a pause":       {at(10_000, 50_000, 50_010, 51_100, 53_000), []string{"a 11000 1", "a 51000 6", "a 52000 8"}},
+		"last":          {at(10_000, 11_100, 13_000, time.Now().Add(time.Hour).UnixMicro()), []string{"a 11000 1", "a 12000 2"}},
 	} {
 		for _, step := range []int{1, 2, 100}[:testseed.Size(1, 3)] {
 			g := newTestGraph(fmt.Sprintf("ahead-%s-%d", name[:2], step), &memSource{step: step, splits: [][]memRow{test.rows}})
@@ -99,7 +99,7 @@ func (c closing) Close() error {
 // times, so a connector that allows one alone ended its pipeline.
 func TestMaxAheadWithOneReader(t *testing.T) {
 	t.Parallel()
-	rows := []memRow{{"a", 1, 10_000}, {"a", 2, 50_000}, {"a", 4, 10_100}, {"a", 8, 11_100}}
+	rows := []memRow{{"a", 1, 10_000}, {"a", 2, 50_000}, {"a", 4, 10_100}, {"a", 8, 11_100}, {"end", 0, 13_000}}
 	src := &oneReader{memSource: &memSource{step: 3, splits: [][]memRow{rows}}}
 	g := newTestGraph("one-reader", src.memSource)
 	g.graph.Nodes[0].EventTime.MaxAhead = 5 * time.Millisecond

@@ -426,6 +426,27 @@ func expected(splits [][]memRow) []string {
 	return all
 }
 
+// closedSums is the part of expected that a stream's sink gets: the windows that the watermark of every split has passed.
+func closedSums(splits [][]memRow) []string {
+	watermark := columnar.MaxTime
+	for _, rows := range splits {
+		watermark = min(watermark, slices.MaxFunc(rows, func(a, b memRow) int { return cmp.Compare(a.at, b.at) }).at-500)
+	}
+	var closed [][]memRow
+	for _, rows := range splits {
+		closed = append(closed, slices.DeleteFunc(slices.Clone(rows), func(r memRow) bool { return (r.at/window+1)*window > watermark }))
+	}
+	return expected(closed)
+}
+
+// closedAt returns the splits, each with a last row that moves its watermark past the others. That row's own results stay open.
+func closedAt(at int64, splits ...[]memRow) (all [][]memRow) {
+	for _, rows := range splits {
+		all = append(all, append(slices.Clone(rows), memRow{"end", 0, at}))
+	}
+	return all
+}
+
 func openPipeline(t *testing.T, g *testGraph, cluster client.Cluster, dir string) *Pipeline {
 	t.Helper()
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))

@@ -285,11 +285,12 @@ func TestForgottenFilesRemainAGap(t *testing.T) {
 func TestFilesThatShareATaskKeepTheirWatermarks(t *testing.T) {
 	withAndWithoutFollow(t, func(t *testing.T, s *folderSite, follow bool) {
 		for i := range manyFiles {
-			s.write(fileName(i), 1, 11, 2) // the last row is late
+			s.write(fileName(i), 1, 11, 2, 21) // the third row is late
 		}
 		s.reader(countFilesFile, follow)()
-		if want := fmt.Sprintf(`{"n":%d}`, manyFiles); !slices.Equal(s.results(), []string{want, want}) {
-			t.Errorf("results %v, want twice %s", s.results(), want)
+		closed := map[bool]int{false: 2, true: 3}[follow] // only the clock closes the last window
+		if want := slices.Repeat([]string{fmt.Sprintf(`{"n":%d}`, manyFiles)}, closed); !slices.Equal(s.results(), want) {
+			t.Errorf("results %v, want %v", s.results(), want)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 	fails := 0
 	names := [2]string{"mem", "sums"}
 	for attempt := range attempts {
-		src := grownSource(rng, whole, attempt, attempts)
+		src := grownSource(rng, closedAt(100_000, whole...), attempt, attempts)
 		g := newTestGraph("model", src)
 		for i := range names {
 			n := g.graph.Nodes[i]
@@ -126,19 +126,18 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 	compareSums(t, readTopic(t, cluster, "out"), want.sums)
 }
 
-// compareSums checks that every window came out once with its sum. A run that ended
-// inside of a window has written what it had of it, which is less.
+// compareSums checks that every window came out once with its sum.
 func compareSums(t *testing.T, rows []string, want map[string]int64) {
 	t.Helper()
 	got := map[string]int64{}
-	for i, row := range rows {
+	for _, row := range rows {
 		at := strings.LastIndexByte(row, ' ')
 		var sum int64
 		fmt.Sscan(row[at:], &sum)
-		if i > 0 && rows[i-1] == row {
+		if _, twice := got[row[:at]]; twice {
 			t.Errorf("%s came twice", row)
 		}
-		got[row[:at]] = max(got[row[:at]], sum)
+		got[row[:at]] = sum
 	}
 	if !maps.Equal(got, want) {
 		for k, sum := range want {

@@ -155,19 +155,23 @@ func TestTaps(t *testing.T) {
 // TestResultsOfAbortedEpochsAreNotShown: the poison row aborts epochs that have emitted windows.
 func TestResultsOfAbortedEpochsAreNotShown(t *testing.T) {
 	t.Parallel()
-	src := &memSource{splits: [][]memRow{{{"a", 1, 0}, {"a", 2, 2000}, {"a", 9, 1}, {"a", 3, 4000}, {"a", -1, 4001}}}, step: 1}
+	src := &memSource{splits: [][]memRow{{{"a", 1, 0}, {"a", 2, 2000}, {"a", 9, 1}, {"a", 3, 4000}, {"a", -1, 4001}, {"end", 0, 6000}}}, step: 1}
 	g := newTestGraph("aborted", src)
 	g.graph.Options.EpochMax = time.Minute
 	g.op.fail = func(_ string, value int64) error { return map[int64]error{-1: errBrokenPipe}[value] }
 	p := openPipeline(t, g, newCluster(t), t.TempDir())
 	noError(t, p.Run(t.Context()))
 	noError(t, p.Close())
-	if s := p.Stats(); s.Status != StatusEnded || s.Nodes[1].Out <= 3 {
+	if s := p.Stats(); s.Status != StatusEnded || s.Nodes[1].Out <= 4 {
 		t.Fatalf("no window was emitted twice, or the run has not ended: %+v", s)
 	}
 	for _, n := range g.graph.Nodes[1:4] {
 		s, _ := p.Monitor().Results(n, 0)
-		wantSample(t, s, `["a",1000,1]`, `["a",3000,2]`, `["a",5000,3]`)
+		want := []string{`["a",1000,1]`, `["a",3000,2]`, `["a",5000,3]`}
+		if n == g.graph.Nodes[1] { // the sinks do not get the open window
+			want = append(want, `["end",7000,0]`)
+		}
+		wantSample(t, s, want...)
 		s, _ = p.Monitor().Results(n, s.Cursor)
 		wantSample(t, s)
 	}

@@ -22,8 +22,7 @@ import (
 
 // TestRowsInOrderAcrossRuns gives dedup, which holds rows back, input that grows from run
 // to run, with failures between. Every row that passes when all are there at once comes
-// out once, held over the end of a run or not. Where the end of a run is final, no row
-// repeats one of an earlier run.
+// out once, held over the end of a run or not, and no other row does.
 func TestRowsInOrderAcrossRuns(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
@@ -38,7 +37,7 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 		}
 		cluster, dir, attempts := newCluster(t), t.TempDir(), 1+rng.IntN(4)
 		for attempt := range attempts {
-			src := grownSource(rng, whole, attempt, attempts)
+			src := grownSource(rng, closedAt(100_000, whole...), attempt, attempts)
 			p, err := open(Options{Graph: orderedGraph(src, plan), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
@@ -61,8 +60,7 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 				t.Errorf("%s is missing", row)
 			}
 		}
-		// The end of a run lets rows pass that one of the next run then precedes.
-		if len(got) > len(want)+4*(attempts-1) {
+		if len(got) > len(want) {
 			t.Errorf("%d rows passed in %d runs, want %d", len(got), attempts, len(want))
 		}
 	}

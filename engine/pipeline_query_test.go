@@ -114,6 +114,7 @@ type queried struct {
 	dir       string
 	sink      *historySink
 	sinkKey   []string
+	services  Services
 }
 
 func newQueried(t *testing.T, operators string) *queried {
@@ -147,7 +148,7 @@ func (q *queried) start(src *memSource, parallelism int, spill bool) (p *Pipelin
 	if spill {
 		g.Options.StateMemory = 0
 	}
-	p, err := open(Options{Graph: g, Cluster: q.cluster, StateDir: q.dir, Parallelism: parallelism, Logger: slog.New(slog.DiscardHandler)})
+	p, err := open(Options{Graph: g, Cluster: q.cluster, StateDir: q.dir, Parallelism: parallelism, Services: q.services, Logger: slog.New(slog.DiscardHandler)})
 	noError(q.t, err)
 	q.sink.epoch = p.shard.Last.Number.Load
 	ctx, cancel := context.WithCancel(context.Background())
@@ -427,10 +428,18 @@ func TestOpenWindowsEqualTheirFlush(t *testing.T) {
 				awaitRows(t, p, 150)
 				scanned, found, epoch := readInOneEpoch(t, p, 9)
 				stop()
+				closed := q.sink.at(epoch, nil)
 				q.sink.commits = slices.DeleteFunc(q.sink.commits, func(row historyRow) bool { return row.epoch <= epoch })
 				p, stop = q.start(&memSource{splits: input, step: 40}, 2, false)
 				stop()
 				want := q.sink.at(p.Stats().Epoch, q.sinkKey)
+				if q.sinkKey == nil { // a stream gets the open windows only from a run that cannot be continued
+					once := newQueried(t, q.operators)
+					once.services = service{connectors.TemporaryLog{}}
+					last, wait := once.start(&memSource{splits: input, step: 40}, 2, false)
+					wait()
+					want = slices.DeleteFunc(once.sink.at(last.Stats().Epoch, nil), func(row string) bool { return slices.Contains(closed, row) })
+				}
 				for i, row := range want {
 					want[i] = strings.Replace(row, `"final":true`, `"final":false`, 1)
 				}

@@ -37,7 +37,7 @@ func TestBoundedPipeline(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	want := expected(src.splits)
+	want := closedSums(src.splits)
 	if got := g.sums.sorted(); !slices.Equal(got, want) {
 		t.Errorf("sums differ: %d rows, want %d", len(got), len(want))
 	}
@@ -47,7 +47,7 @@ func TestBoundedPipeline(t *testing.T) {
 	if len(g.late.rows) > 0 || len(g.fails.rows) > 0 {
 		t.Errorf("late %v, errors %v", g.late.rows, g.fails.rows)
 	}
-	if s := p.Stats(); s.RowsIn != 12_000 || !s.Ended {
+	if s := p.Stats(); s.RowsIn != 12_000 || !s.Ended || int(nodeOf(s, "out").HeldBack) != len(expected(src.splits))-len(want) {
 		t.Errorf("stats: %+v", s)
 	}
 }
@@ -72,7 +72,7 @@ func TestFailuresRepeatNothing(t *testing.T) {
 	if err := p.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	want := expected(src.splits)
+	want := closedSums(src.splits)
 	if got := g.sums.sorted(); !slices.Equal(got, want) {
 		t.Errorf("sums differ: %d rows, want %d", len(got), len(want))
 	}
@@ -115,7 +115,7 @@ func TestStopAndGoOn(t *testing.T) {
 		}
 	}
 	slices.Sort(all)
-	want := expected(src.splits)
+	want := closedSums(src.splits)
 	if !slices.Equal(all, want) {
 		t.Errorf("sums differ: %d rows, want %d", len(all), len(want))
 	}
@@ -128,10 +128,10 @@ func TestStopAndGoOn(t *testing.T) {
 func TestLateRows(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t)
-	src := &memSource{step: 1, splits: [][]memRow{
-		{{"a", 1, 10_100}, {"a", 2, 15_000}, {"a", 4, 10_200}, {"a", 8, 14_400}},
-		{{"a", 16, 10_300}},
-	}}
+	src := &memSource{step: 1, splits: closedAt(20_000,
+		[]memRow{{"a", 1, 10_100}, {"a", 2, 15_000}, {"a", 4, 10_200}, {"a", 8, 14_400}},
+		[]memRow{{"a", 16, 10_300}},
+	)}
 	g := newTestGraph("late", src)
 	p := openPipeline(t, g, cluster, t.TempDir())
 	if err := p.Run(t.Context()); err != nil {
@@ -152,6 +152,7 @@ func TestLateToTheTick(t *testing.T) {
 	src := &memSource{step: 1, splits: [][]memRow{{
 		{"a", 1, 15_499}, {"a", 2, 14_999}, // at the watermark 14 999
 		{"a", 4, 15_500}, {"a", 8, 14_999}, // at 15 000
+		{"end", 0, 20_000},
 	}}}
 	g := newTestGraph("ticks", src)
 	p := openPipeline(t, g, newCluster(t), t.TempDir())
@@ -188,7 +189,7 @@ func TestPoisonRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	src.splits[1] = append(src.splits[1][:333:333], src.splits[1][334:]...)
-	if got, want := g.sums.sorted(), expected(src.splits); !slices.Equal(got, want) {
+	if got, want := g.sums.sorted(), closedSums(src.splits); !slices.Equal(got, want) {
 		t.Errorf("sums differ: %d rows, want %d", len(got), len(want))
 	}
 	if len(g.fails.rows) != 1 {
@@ -218,7 +219,7 @@ func TestSinkFailsAfterTheCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Close()
-	if got, want := readTopic(t, cluster, "out"), expected(src.splits); !slices.Equal(got, want) {
+	if got, want := readTopic(t, cluster, "out"), closedSums(src.splits); !slices.Equal(got, want) {
 		t.Errorf("the topic differs: %d rows, want %d", len(got), len(want))
 	}
 }
@@ -237,10 +238,10 @@ func TestSinkFailsForAWhile(t *testing.T) {
 	if err := p.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := g.sums.sorted(), expected(src.splits); !slices.Equal(got, want) || g.sums.failAfter != 0 {
+	if got, want := g.sums.sorted(), closedSums(src.splits); !slices.Equal(got, want) || g.sums.failAfter != 0 {
 		t.Errorf("the sink has %d rows, want %d", len(got), len(want))
 	}
-	if got, want := readTopic(t, cluster, "out"), expected(src.splits); !slices.Equal(got, want) {
+	if got, want := readTopic(t, cluster, "out"), closedSums(src.splits); !slices.Equal(got, want) {
 		t.Errorf("the topic differs: %d rows, want %d", len(got), len(want))
 	}
 }

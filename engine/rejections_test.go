@@ -81,7 +81,7 @@ func TestRefusedRowsGoToTheErrorPort(t *testing.T) {
 			src := &memSource{splits: rowsFor(4, 1, 300), step: 20}
 			g := newTestGraph("refused", src)
 			g.graph.Nodes[2].OnError = dsl.Policy{Action: action}
-			want := expected(src.splits)
+			want := closedSums(src.splits)
 			word := want[len(want)/2]
 			kept := slices.DeleteFunc(slices.Clone(want), func(row string) bool { return row == word })
 			cluster := newCluster(t)
@@ -118,7 +118,7 @@ func TestErrorRowsAreCutToFit(t *testing.T) {
 		t.Fatal(err)
 	}
 	large := strings.Repeat("x", 60_000)
-	g := newTestGraph("large", &memSource{splits: [][]memRow{{{"a", 1, 10_000}, {large, 666, 10_001}, {"b", 3, 10_002}}}, step: 5})
+	g := newTestGraph("large", &memSource{splits: [][]memRow{{{"a", 1, 10_000}, {large, 666, 10_001}, {"b", 3, 10_002}, {"end", 0, 20_000}}}, step: 5})
 	g.graph.Nodes[2].OnError = dsl.Policy{Action: dsl.Route}
 	errs := g.graph.Nodes[5]
 	errs.OnError = dsl.Policy{Action: dsl.Fail}

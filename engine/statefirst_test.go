@@ -141,7 +141,7 @@ func TestRebuildTakesRowsFromState(t *testing.T) {
 
 		"a lookup in a total": totals + "some: {from: totals, filter: total > «0|1»}\nj: {from: {left: visits, right: some}, join: {on: shop, keep: left}}\n" + later,
 		"a lookup that waits for the flush": days + "t: {from: days, table: {key: shop, order: total}}\nsome: {from: t, filter: total > «0|1»}\n" +
-			"last: {from: {left: visits, right: some}, join: {on: shop}}",
+			"j: {from: {left: visits, right: some}, join: {on: shop}}\nlast: {from: j, table: id}",
 		"a filter before the only holder": "«|some: {from: shops, filter: city != 'c9'}\n»j: {from: {left: visits, right: «shops|some»}, join: {on: shop}}\n" + later,
 		"a reader of what a lookup holds": "j: {from: {left: visits, right: shops}, join: {on: shop}}\n" +
 			"last: {from: «j, filter: id < 0|shops, aggregate: {by: [city], compute: {n: count()}}»}",
@@ -186,9 +186,6 @@ func (r *twinRun) edit(operators, name string) {
 	r.must(r.run("p", is, nil))
 	r.must(r.run("q", is, nil))
 	got, want := r.rows("p_out"), r.rows("q_out")
-	if strings.Contains(name, "flush") { // each flush writes the results that differ from the last
-		maps.DeleteFunc(got, func(row string, _ int) bool { return want[row] == 0 })
-	}
 	if !maps.Equal(got, want) || len(want) == 0 {
 		r.t.Errorf("the sink has\n%v\nwant\n%v", got, want)
 	}

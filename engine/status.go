@@ -84,7 +84,11 @@ func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
 			self.Topics = append(self.Topics, statuslog.NamedTopic{Source: f.Head.Name, Topic: topic})
 		}
 	}
-	described, err := outputs.Of(o.Graph).Encode()
+	sinks := outputs.Of(o.Graph)
+	if !s.Plan.Temporary {
+		sinks.Resumable()
+	}
+	described, err := sinks.Encode()
 	if err != nil {
 		s.Logger.Warn("queries and dashboards will not find this pipeline's sinks", "error", err)
 	}

@@ -140,8 +140,15 @@ func (s *faultySink) Committed(ctx context.Context) error {
 	return s.collector.Committed(ctx)
 }
 
+// keyedTextSink is like textSink for the topic "out" of a table. Each row is its own key, so none replaces another.
+type keyedTextSink struct{ textSink }
+
+func (keyedTextSink) Write(b *columnar.Batch, out connectors.LogWriter, _ func(int32, error)) error {
+	return everyRow(b, func(i int32) error { return out.Append("out", 0, 1, []byte(rowText(b, i)), []byte(rowText(b, i))) })
+}
+
 // steppedGraph is mem -> sums -> again -> topic "out" and sink, under a budget of 0. sums works by timers
-// or by tables. again passes its results on, and checks the watermarks between them.
+// or by tables. again passes its results on as a table, and checks the watermarks between them.
 func steppedGraph(src *memSource, timers bool, sink connectors.AfterCommitSink) *dsl.Graph {
 	g := newTestGraph("stepped", src).graph
 	mem, sums, out, collect := g.Nodes[0], g.Nodes[1], g.Nodes[2], g.Nodes[3]
@@ -151,6 +158,9 @@ func steppedGraph(src *memSource, timers bool, sink connectors.AfterCommitSink) 
 	if !timers {
 		sums.Op.New = func() (operators.Operator, error) { return &steppedSum{column: 1}, nil }
 	}
+	table := &operators.Table{Key: []string{"key", "end"}} // since a stream's sink gets nothing from an end-of-input flush
+	again.Table, plan.Table, out.Table, collect.Table = table, table, table, table
+	out.Sink.Log = func(connectors.Env) (connectors.LogSink, error) { return keyedTextSink{}, nil }
 	out.Inputs[0][0].From, collect.Inputs[0][0].From = &again, &again
 	collect.Sink.AfterCommit = func(connectors.Env) (connectors.AfterCommitSink, error) { return sink, nil }
 	g.Nodes, g.Options.StateMemory, g.Options.StatePartitions = []*dsl.Node{mem, sums, &again, out, collect}, 0, 3
@@ -280,14 +290,14 @@ func TestStepsComeBeforeNewInput(t *testing.T) {
 // TestTimersFireInSteps: no table of the operator is large, but its results are more than a transaction may hold.
 func TestTimersFireInSteps(t *testing.T) {
 	t.Parallel()
-	src := &memSource{step: 1000, splits: [][]memRow{slices.Concat(windowOfKeys(300, 1, 10_100), windowOfKeys(300, 1, 20_100))}}
+	src := &memSource{step: 1000, splits: closedAt(30_000, slices.Concat(windowOfKeys(300, 1, 10_100), windowOfKeys(300, 1, 20_100)))}
 	g, largest, before := newTestGraph("timers", src), 0, 0
 	g.graph.Options.UncommittedMaxBytes = 1000
 	g.sums.onCommit = func(rows int) { largest, before = max(largest, rows-before), rows }
 	p := openPipeline(t, g, newCluster(t), t.TempDir())
 	defer p.Close()
 	noError(t, p.Run(t.Context()))
-	if got := g.sums.sorted(); !slices.Equal(got, expected(src.splits)) || largest > 100 {
+	if got := g.sums.sorted(); !slices.Equal(got, closedSums(src.splits)) || largest > 100 {
 		t.Errorf("%d sums, up to %d in an epoch", len(got), largest)
 	}
 }
@@ -308,7 +318,7 @@ func TestTrialTakesAllSteps(t *testing.T) {
 		noError(t, trial.Rows("mem", memBatch(rows...)))
 		trial.Advance("mem", 20_000)
 		noError(t, errors.Join(trial.Epoch(t.Context(), crash), trial.Close()))
-		if got := sinks["out"].sorted(); !slices.Equal(got, expected([][]memRow{rows})) {
+		if got := sinks["out"].sorted(); strings.Join(got, ",") != "set "+strings.Join(expected([][]memRow{rows}), ",set ") {
 			t.Errorf("crash %d: %v", crash, got)
 		}
 	}

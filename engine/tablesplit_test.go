@@ -75,12 +75,13 @@ func TestJoinWithTableAcrossRuns(t *testing.T) {
 				}
 			}
 		}
+		allClicks, allUsers := closedAt(5_000_000, clicks...), closedAt(100_000, users...)
 		attempts := 1 + rng.IntN(3)
 		for attempt := range attempts {
 			if rng.IntN(4) == 0 {
 				dir = t.TempDir()
 			}
-			g := parseAsOf(t, history, grownSource(rng, clicks, attempt, attempts), grownSource(rng, users, 0, 1))
+			g := parseAsOf(t, history, grownSource(rng, allClicks, attempt, attempts), grownSource(rng, allUsers, 0, 1))
 			p, err := open(Options{Graph: g, Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)

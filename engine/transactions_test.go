@@ -164,7 +164,8 @@ sinks:
 		db.reads = append(db.reads,
 			dbRead{rows: []memRow{{"k1", 2, 2e6}}},
 			dbRead{truncatedAt: 4e6, rows: []memRow{{"k2", 3, 4e6}}},
-			dbRead{rows: []memRow{{"k3", 4, 6e6}}})
+			dbRead{rows: []memRow{{"k3", 4, 6e6}}},
+			dbRead{rows: []memRow{{"k3", 5, 8e6}}}) // makes the joined rows final
 		db.before = failing(rng, len(db.reads)+1, 2)
 		mem := &memSource{step: 2, splits: make([][]memRow, 1)}
 		var want []string
@@ -176,6 +177,7 @@ sinks:
 			mem.splits[0] = append(mem.splits[0], memRow{c.key, c.at, c.at * 1e6})
 			want = append(want, fmt.Sprintf(`{"at":%d,"found":%v}`, c.at, c.found))
 		}
+		mem.splits = closedAt(9e6, mem.splits...)
 		cluster := newCluster(t)
 		runOn(t, cluster, text, db, mem)
 		if slices.Sort(want); !slices.Equal(joinedRows(t, cluster), want) {

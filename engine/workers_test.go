@@ -457,7 +457,7 @@ func TestClusterWithoutTransactions(t *testing.T) {
 	if err := run(false); !errors.Is(err, client.ErrUnsupported) || !strings.Contains(err.Error(), "--at-least-once") {
 		t.Fatal(err)
 	}
-	if err := run(true); err != nil || !slices.Equal(readTopic(t, cluster, "out"), expected(src.splits)) {
+	if err := run(true); err != nil || !slices.Equal(readTopic(t, cluster, "out"), closedSums(src.splits)) {
 		t.Fatalf("the results differ, or %v", err)
 	}
 }

@@ -3,6 +3,7 @@ package examples
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -56,6 +57,16 @@ func TestPipelinesPrintWhatTheirReadmeShows(t *testing.T) {
 	running.Wait()
 }
 
+// keptData returns the directory that a run without --data has kept, and removes it after the test.
+func keptData(t *testing.T, summary string) string {
+	m := regexp.MustCompile(`millrace server --data (\S+)`).FindStringSubmatch(summary)
+	if m == nil {
+		t.Fatalf("the summary names no directory:\n%s", summary)
+	}
+	t.Cleanup(func() { os.RemoveAll(m[1]) })
+	return m[1]
+}
+
 func printsWhatItsReadmeShows(t *testing.T, dir string) {
 	shown := blocks(t, filepath.Join(dir, "README.md"), "")
 	const program = "millrace "
@@ -63,7 +74,8 @@ func printsWhatItsReadmeShows(t *testing.T, dir string) {
 	if !ok || shown[0][0] != "cd examples/"+dir || len(shown) < 2 {
 		t.Fatalf("README.md begins with %q, want cd, %q and what that prints", shown[0], program)
 	}
-	printed, _ := millraceIn(t, dir, append(strings.Fields(command), "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")...)
+	printed, summary := millraceIn(t, dir, append(strings.Fields(command), "--listen", "none", "--admin-listen", "none")...)
+	keptData(t, summary)
 	columns, rows := tableRows(printed)
 	wantColumns, want := tableRows(strings.Join(shown[1], "\n"))
 	if columns != wantColumns || !slices.Equal(rows, want) {

@@ -27,10 +27,10 @@ func TestReadmeRuns(t *testing.T) {
 	if at < 0 {
 		t.Fatalf("README.md has no command that begins %q", program)
 	}
-	data := t.TempDir()
-	args := append(strings.Fields(commands[at][len(program):]), "--listen", "none", "--admin-listen", "none", "--data", data)
+	args := append(strings.Fields(commands[at][len(program):]), "--listen", "none", "--admin-listen", "none")
 	printed, summary := millraceIn(t, "..", args...)
-	for _, text := range []string{"24 000 rows in", "late", "0 errors", "rows/s", data} {
+	data := keptData(t, summary)
+	for _, text := range []string{"24 000 rows in", "late", "0 errors", "rows/s"} {
 		if !strings.Contains(summary, text) {
 			t.Errorf("the summary does not say %q:\n%s", text, summary)
 		}

@@ -33,8 +33,8 @@ charts:
   newest: {from: text, show: table, limit: 10}
 `
 
-// readSinks runs the queries of a stopped pipeline's charts. Its input has grown twice, so its topics hold outdated
-// results, in the stream also in other partitions than the rows that replace them.
+// readSinks runs the queries of a stopped pipeline's charts. Its input has grown twice, so its tables hold outdated
+// results. The stream lacks the last day, which is still open.
 func (s *site) readSinks(t *testing.T) {
 	s.create(t, "shop-stream", 5, "delete")
 	s.write(t, "shop.yaml", shop)
@@ -46,11 +46,12 @@ func (s *site) readSinks(t *testing.T) {
 		s.output(t, "run", "shop.yaml", "--brokers", s.Brokers, "--data", data, "--admin-listen", "none")
 	}
 	const days = "select date_trunc('day', sold) window_start, city, sum(price) total from sales group by all"
+	const closed = "(select * from sales where sold < (select date_trunc('day', max(sold)) from sales))"
 	want := map[string]string{
-		"days":   days + " order by 1, 2",
+		"days":   strings.Replace(days, "sales", closed, 1) + " order by 1, 2",
 		"sums":   "select date_trunc('day', sold) window_start, sum(price) total from sales group by all order by 1 desc limit 5",
 		"weeks":  "select date_trunc('week', sold) window_start, sum(price) total from sales group by all order by 1",
-		"cities": "select city, sum(price) total from sales group by all order by 2 desc limit 3",
+		"cities": "select city, sum(price) total from " + closed + " group by all order by 2 desc limit 3",
 		"oslo":   "select window_start, total from (" + days + ") where city = 'Oslo' order by 1 desc limit 1",
 		"newest": days + " order by 1 desc, 2 limit 10",
 	}

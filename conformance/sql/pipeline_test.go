@@ -42,7 +42,7 @@ func (r *trial) bisect(node *rig.Node, name string, queries []query) {
 	}
 	for run, rows := range results {
 		for i, q := range queries {
-			r.check(q, run, newAnswer(r.t, q, rows[topic(name, i)], "row_id"))
+			r.check(q, run, newAnswer(r.t, q, rows[topic(name, i)], "row_id", "result_id"))
 		}
 	}
 }
@@ -57,7 +57,12 @@ func (r *trial) pipeline(name, dir string, queries []query) string {
 	}
 	for i, q := range queries {
 		fmt.Fprintf(&operators, "  q%d: {sql: %q}\n", i, q.ours("$1"))
-		fmt.Fprintf(&sinks, "  out%d: {from: q%[1]d, topic: %s}\n", i, topic(name, i))
+		from := fmt.Sprint("q", i)
+		if slices.Contains(r.shapes, timed) { // only a table gets the results that are open at the end of the input
+			fmt.Fprintf(&operators, "  all%d: {from: %s, table: {row_id: result_id}}\n", i, from)
+			from = fmt.Sprint("all", i)
+		}
+		fmt.Fprintf(&sinks, "  out%d: {from: %s, topic: %s}\n", i, from, topic(name, i))
 	}
 	return fmt.Sprintf("pipeline: %s\noptions: {state_partitions: 2}\nsources:\n%soperators:\n%ssinks:\n%s", name, &sources, &operators, &sinks)
 }

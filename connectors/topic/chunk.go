@@ -16,12 +16,11 @@ const (
 
 // chunk holds records that a sink has encoded, so that the log takes many under one lock.
 type chunk struct {
-	n           int
-	messages    [chunkRecords]client.Message
-	rows        [chunkRecords]int32         // of each message
-	provisional [chunkRecords]client.Header // likewise, if it is provisional
-	headers     []client.Header             // of the messages that are edited, or that each carry a watermark
-	text        []byte                      // their keys and values; never nil, which would make an empty value a tombstone
+	n        int
+	messages [chunkRecords]client.Message
+	rows     [chunkRecords]int32 // of each message
+	headers  []client.Header     // of the messages that are edited, or that each carry a watermark
+	text     []byte              // their keys and values; never nil, which would make an empty value a tombstone
 }
 
 func (c *chunk) full() bool { return len(c.text) >= chunkBytes || c.n == chunkRecords }
@@ -35,17 +34,6 @@ func (c *chunk) reset() {
 func (c *chunk) extend(text []byte) (added []byte) {
 	added, c.text = text[len(c.text):], text
 	return added
-}
-
-var provisionalHeader = []byte(connector.ProvisionalHeader)
-
-// markProvisional returns the headers of the next message, followed by that of a provisional row.
-func (c *chunk) markProvisional(headers []client.Header, hash uint64) []client.Header {
-	c.provisional[c.n] = client.Header{Key: provisionalHeader, Value: c.extend(connector.AppendProvisional(c.text, hash))}
-	if len(headers) == 0 {
-		return c.provisional[c.n : c.n+1]
-	}
-	return append(headers, c.provisional[c.n])
 }
 
 // appendAll is connector.BatchWriter.AppendAll for any writer.

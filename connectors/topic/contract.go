@@ -34,10 +34,9 @@ var (
 	_ connector.ForwardingSink = (*router)(nil)
 	_ connector.WatermarkSink  = (*router)(nil)
 
-	_ connector.LogOpener       = (*sink)(nil)
-	_ connector.ForwardingSink  = (*sink)(nil)
-	_ connector.ProvisionalSink = (*sink)(nil)
-	_ connector.WatermarkSink   = (*sink)(nil)
+	_ connector.LogOpener      = (*sink)(nil)
+	_ connector.ForwardingSink = (*sink)(nil)
+	_ connector.WatermarkSink  = (*sink)(nil)
 
 	_ connectors.LagReporter        = (*source)(nil)
 	_ connector.AgeReporter         = (*source)(nil)

@@ -57,7 +57,7 @@ type headerColumn struct {
 }
 
 func newHeaderEncoder(programs []headerProgram) *headerEncoder {
-	h := &headerEncoder{headers: make([]client.Header, 0, len(programs)+1)} // with room for that of a provisional row
+	h := &headerEncoder{headers: make([]client.Header, 0, len(programs))}
 	for _, p := range programs {
 		h.columns = append(h.columns, headerColumn{name: []byte(p.name), typ: p.program.Type(), reads: p.program.Columns(), eval: p.program.New()})
 	}

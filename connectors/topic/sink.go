@@ -30,7 +30,6 @@ type sink struct {
 	chunk          chunk
 	watermarks     *watermarkHeaders // nil: batches carry no watermark
 	contents       contents
-	hashes         []uint64    // see MarkProvisional
 	forwarding     *forwarding // nil: each row makes a new record
 }
 
@@ -69,9 +68,6 @@ func (s *sink) prepare(ctx context.Context, do prepare) error {
 	}
 	return do(ctx, s.encoder, s.env)
 }
-
-// MarkProvisional implements connector.ProvisionalSink.
-func (s *sink) MarkProvisional(hashes []uint64) { s.hashes = hashes }
 
 // KeepKeys implements connector.KeyKeepingSink.
 func (s *sink) KeepKeys(keys *connector.RecordKeys) { s.inputKeys = keys }
@@ -183,9 +179,6 @@ func (w *batchWrite) encode(row int32) (err error) {
 		}
 	}
 	w.borrows = len(m.Headers) > 0
-	if w.hashes != nil && w.takesHeaders {
-		m.Headers = c.markProvisional(m.Headers, w.hashes[row])
-	}
 	w.untraced = m.Headers
 	if b.Traces != nil && w.takesHeaders {
 		m.Headers = w.traces.with(m.Headers, b.Traces.At(row))

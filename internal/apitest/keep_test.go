@@ -54,30 +54,30 @@ func TestKeepReadsOnlyWhatIsNeeded(t *testing.T) {
 	}
 }
 
-// Each run reads one more row of a growing file. With event time, that row still waits in state when the run ends.
+// Each run reads one more row of a growing file. With event time, that row still waits in state when the run ends, so the
+// next version writes its result.
 func TestKeepAcrossEdits(t *testing.T) {
 	type edit struct {
 		keep          bool
 		added, chosen string
 		want          string
 	}
-	first := edit{false, "", "ema: ema", `{"ema":16}`}
 	for name, c := range map[string]struct {
 		eventTime string
 		edits     []edit
 	}{
 		"without event time": {"", []edit{
-			first,
+			{false, "", "ema: ema", `{"ema":16}`},
 			{true, "", "ema: ema, venue: venue", `{"ema":24,"venue":"v2"}`},
 			{true, ", size: int64", "ema: ema, size: size", `{"ema":36,"size":3}`},
 			{false, "", "ema: ema", `{"ema":50}`},
 		}},
 		"with event time": {keepEventTime, []edit{
-			first,
-			{true, "", "ema: ema, price: price, name: name", `{"ema":24,"price":32,"name":"A"}`},
-			{true, ", size: int64", "ema: ema, price: price", `{"ema":36,"price":48}`},
+			{false, "", "ema: ema", "<nil>"},
+			{true, "", "ema: ema, price: price, name: name", `{"ema":16,"price":16,"name":"A"}`},
+			{true, ", size: int64", "ema: ema, price: price", `{"ema":24,"price":32}`},
 			{true, "", "ema: ema, venue: venue", "stored without the column venue of type string, which is needed now; run with --rebuild-state smooth"},
-			{false, "", "ema: ema", `{"ema":65}`},
+			{false, "", "ema: ema", `{"ema":36}` + "\n" + `{"ema":50}`},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

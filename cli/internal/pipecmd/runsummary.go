@@ -116,8 +116,7 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 			fmt.Fprintf(w, "sink %s skipped %s older than max_age\n", n.Name, term.Quantity(n.TooOld, "row"))
 		}
 		if n.Outdated > 0 {
-			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/reference/event-time.md\n",
-				n.Name, term.Quantity(n.Outdated, "row"))
+			fmt.Fprintf(w, "sink %s holds %s that an earlier release wrote for open windows, now outdated\n", n.Name, term.Quantity(n.Outdated, "row"))
 		}
 	}
 	for _, l := range s.Losses { // a warning has given the reason
@@ -131,6 +130,12 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 	for _, reason := range why {
 		fmt.Fprintln(w, reason)
 	}
+	for _, n := range s.Nodes { // last, where it is seen
+		if n.HeldBack > 0 {
+			fmt.Fprintf(w, "sink %s lacks %s that later input can still change, such as the last window; for all rows now, write a table or run without --data and --brokers\n",
+				n.Name, term.Quantity(n.HeldBack, "open row"))
+		}
+	}
 }
 
 // nodeSummary is one row of the summary in JSON logs.
@@ -141,6 +146,7 @@ type nodeSummary struct {
 	RowsOut           int64  `json:"rows_out"`
 	Late              int64  `json:"late"`
 	Errors            int64  `json:"errors"`
+	HeldBack          int64  `json:"held_back,omitempty"`
 	Outdated          int64  `json:"outdated,omitempty"`
 	TooOld            int64  `json:"too_old,omitempty"`
 	LastError         string `json:"last_error,omitempty"`
@@ -151,7 +157,7 @@ type nodeSummary struct {
 func logSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
 	var nodes []nodeSummary
 	for _, n := range s.Nodes {
-		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, n.Outdated, n.TooOld, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
+		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, n.HeldBack, n.Outdated, n.TooOld, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
 	}
 	notes := []string{}
 	for _, reason := range why {

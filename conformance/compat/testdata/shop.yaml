@@ -6,19 +6,20 @@ sources:
     schema: {shop: string, amount: decimal(2), at: timestamp}
     event_time: {field: at, out_of_order: 10s, max_ahead: unlimited}
 operators:
+  sold: {from: orders, filter: shop != "none"} # the last row only closes the windows
   hourly:
-    from: orders
+    from: sold
     aggregate:
       by: [shop]
       window: {tumbling: 1h, lateness: 0s}
       compute: {orders: count(), revenue: sum(amount)}
   daily:
-    from: orders
+    from: sold
     aggregate:
       window: {tumbling: 1d, lateness: 0s}
       compute: {orders: count()}
   total:
-    from: orders
+    from: sold
     aggregate:
       compute: {orders: count(), revenue: sum(amount)}
 sinks:

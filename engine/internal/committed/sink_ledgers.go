@@ -14,7 +14,7 @@ func (sr *SinkRecords) loadLedgers(log *Recorded) {
 	sr.HasLedgers = log.Epoch.Ledgers
 	sr.ledgerShapes = map[string]uint64{}
 	for _, n := range sr.plan.Graph.Nodes {
-		if n.Kind == dsl.Sink && n.Table == nil && (sr.HasLedgers || sr.plan.FillsLedgers()) {
+		if n.Kind == dsl.Sink && n.Table == nil && sr.HasLedgers {
 			sr.ledgerShapes[sr.names.Of(n)] = cmp.Or(log.Epoch.LedgerShapes[sr.names.Of(n)], shapeOf(n))
 		}
 	}

@@ -184,7 +184,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 		if f.Head.Kind != dsl.Sink { // a chain that begins at a sink carries the rows that its target has rejected, which are never provisional
 			s.streamLedger, s.tableLedger = b.env.Ledger(n)
-			s.onlyFinal, s.holdsTable = plan.EmitsChanges(f.Head), b.env.Plan.HoldsTable(n)
+			s.provisional, s.holdsTable = b.env.Provisional, b.env.Plan.HoldsTable(n)
 		}
 		s.chain, b.sinks[n] = c, append(b.sinks[n], s)
 		inputs[plan.Input{Node: n, Index: 0}] = c.forwarding.input(s)
@@ -303,7 +303,6 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
 	s.log, s.out = log, b.env.NewSinkWriter(b.ctx, n)
-	s.provisional, _ = log.(connector.ProvisionalSink)
 	b.closers = append(b.closers, log.Close)
 	if o, ok := log.(connector.LogOpener); ok {
 		if err := o.Open(b.ctx); err != nil {

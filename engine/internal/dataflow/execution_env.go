@@ -50,6 +50,8 @@ type Env struct {
 	// result that fits the sink's input, a stream or a table, is set. An operator's ledger is that of its rows in the topic of
 	// late rows.
 	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
+	// Provisional reports whether rows come from an end-of-input flush, so that a later run may compute others. It can be nil.
+	Provisional func() bool
 
 	// EpochFull reports whether the open transaction has reached its limit of size or time.
 	EpochFull func() bool

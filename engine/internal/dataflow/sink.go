@@ -154,14 +154,12 @@ type sinkInput struct {
 	table        *tableRows // nil for a stream
 	streamLedger *ledger.Stream
 	tableLedger  *ledger.Table
-	onlyFinal    bool // see ledger.Stream.HoldBack
-	holdsTable   bool // see plan.Plan.HoldsTable
+	holdsTable   bool        // see plan.Plan.HoldsTable
+	provisional  func() bool // see Env.Provisional; nil if the rows never are
 
-	log         connectors.LogSink        // this chain's own instance
-	provisional connector.ProvisionalSink // log, if it can mark records as provisional; otherwise nil
-	hashes      []uint64                  // by row, the hashes with which provisional marks the records
-	out         Writer
-	write       func(*columnar.Batch, func(int32, error)) error // used if log is nil
+	log   connectors.LogSink // this chain's own instance
+	out   Writer
+	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
 func (s *sinkInput) Push(b *columnar.Batch) error {
@@ -177,20 +175,14 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
-	if s.marksProvisional() {
-		s.provisional.MarkProvisional(s.hashes)
-		defer s.provisional.MarkProvisional(nil)
+	if s.table == nil && s.provisional != nil && s.provisional() { // the sink could not take the rows back
+		s.stats.HeldBack.Add(int64(b.Len()))
+		return nil
 	}
 	return s.send(b)
 }
 
-// marksProvisional reports whether the rows are provisional results of an end-of-input flush, and their records must be marked
-// so.
-func (s *sinkInput) marksProvisional() bool {
-	return s.provisional != nil && s.streamLedger != nil && s.streamLedger.Flushing() && s.node.Schema != dsl.ErrorSchema
-}
-
-// rowsToWrite returns the rows of b that the sink must write. The ledger filters out the rows that the sink already got in an
+// rowsToWrite returns the rows of b that the sink lacks. The ledger filters out the rows that the sink already got in an
 // end-of-input flush.
 func (s *sinkInput) rowsToWrite(b *columnar.Batch) (*columnar.Batch, error) {
 	switch {
@@ -200,11 +192,6 @@ func (s *sinkInput) rowsToWrite(b *columnar.Batch) (*columnar.Batch, error) {
 			return nil, err
 		}
 		return b.Select(slices.Collect(fresh.Selected())), nil
-	case s.streamLedger != nil && s.onlyFinal && s.streamLedger.HoldBack(b.Len()):
-		return b.Select(nil), nil
-	case s.marksProvisional():
-		s.hashes = slices.Grow(s.hashes[:0], b.Rows)[:b.Rows]
-		return s.streamLedger.FilterWithHashes(b, s.hashes)
 	case s.streamLedger != nil:
 		return s.streamLedger.Filter(b)
 	case s.holdsTable:

@@ -24,7 +24,7 @@ type LateKey [16]byte
 type lateTopic struct {
 	build  *Builder
 	gate   *gate
-	ledger *ledger.Stream // keeps a later run from repeating the rows of an end-of-input flush; can be nil
+	ledger *ledger.Stream // has the provisional rows that an older release wrote; can be nil
 
 	out Writer           // nil before the first row
 	had map[LateKey]bool // the rows that the topic had before a rewind
@@ -69,6 +69,9 @@ func (t *lateTopic) writeNew(b *columnar.Batch) (err error) {
 		if fresh, err = t.ledger.Filter(withoutRecords(b)); err != nil {
 			return err
 		}
+	}
+	if provisional := t.build.env.Provisional; provisional != nil && provisional() { // the next run decides again
+		return nil
 	}
 	for _, row := range slices.Collect(fresh.Selected()) {
 		key := lateKeyOf(b, row)

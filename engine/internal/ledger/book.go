@@ -1,9 +1,10 @@
 // Package ledger records how far a pipeline's sinks are ahead of its state.
 //
-// At the end of bounded input, a flush emits the results of open windows and commits that
-// output, but no operator state: the input may grow, and the next run resumes those windows. It then
+// At the end of bounded input, a flush writes the results of open windows to the sinks of tables, but
+// commits no operator state: the input may grow, and the next run resumes those windows. It then
 // emits the same results again, or others. Each sink's ledger holds what the flush wrote, so that
-// the sink gets only the difference. The package knows neither the log nor the sinks.
+// the sink gets only the difference. The sink of a stream gets nothing from a flush, and has entries
+// only from older releases. The package knows neither the log nor the sinks.
 package ledger
 
 import (
@@ -103,5 +104,3 @@ func (b *Book) entries(space int, name string) entries {
 	b.opened[space] = append(b.opened[space], e.ns)
 	return e
 }
-
-func (e *entries) active() bool { return e.inherited || e.book.endFlush != 0 }

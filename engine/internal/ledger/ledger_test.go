@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"encoding/binary"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -176,31 +177,46 @@ func TestTableFollowsEachEndFlush(t *testing.T) {
 	})
 }
 
-// TestStreamGetsEachRowOnce: the sink holds every row that a single run would have written, and each
-// of its other rows has been counted as outdated.
+// inherit gives a ledger the entries that v0.4.0 made for provisional rows.
+func inherit(t *testing.T, l *Stream, rows ...change) {
+	l.encode(batch(rows...))
+	copies := map[uint64]int{}
+	for _, i := range l.sel {
+		copies[binary.LittleEndian.Uint64(l.keys.Data[l.keys.Off[i]:])]++
+	}
+	must(t, l.Add(copies))
+}
+
+// TestStreamGetsEachRowOnce: with the rows that a flush holds back, the sink has every row that a single run would have
+// written. Each of its other rows is one of an older release, and has been counted as outdated.
 func TestStreamGetsEachRowOnce(t *testing.T) {
 	onSeeds(t, func(t *testing.T, rng *rand.Rand, task *statestore.Task) {
 		final, sink, surplus := map[change]int{}, map[change]int{}, int64(0)
-		push := func(l *Stream, into map[change]int) {
-			var rows []change
+		draw := func(into map[change]int) (rows []change) {
 			for range 1 + rng.IntN(6) {
 				rows = append(rows, change{key: rng.Int64N(2), value: rng.Int64N(2)})
 				into[rows[len(rows)-1]]++
 			}
+			return rows
+		}
+		push := func(l *Stream, rows []change, into map[change]int) {
 			b, err := l.Filter(batch(rows...))
 			must(t, err)
 			for _, c := range changesOf(b) {
-				sink[c]++
+				into[c]++
 			}
 		}
 		for endFlush := range uint64(20) {
 			book := open(t, task)
 			l := book.Stream("out", 0)
-			push(l, final)
+			if book.Empty() {
+				inherit(t, l, slices.Concat(draw(sink), draw(sink), draw(sink))...)
+			}
+			push(l, draw(final), sink)
 			commit(t, task)
-			want := maps.Clone(final)
+			want, sink := maps.Clone(final), maps.Clone(sink)
 			book.BeginEndFlush(endFlush + 1)
-			push(l, want)
+			push(l, draw(want), sink)
 			reconcile(t, task, book, func() (bool, error) {
 				outdated, done, err := l.Reconcile()
 				surplus += outdated
@@ -223,7 +239,8 @@ func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 	task := newTask(t, 1<<20)
 	book := open(t, task)
 	l := book.Stream("out", 0)
-	book.BeginEndFlush(1)
+	inherit(t, l, change{1, 10, false}, change{1, 20, false})
+	book.BeginEndFlush(1) // which finds their event times
 	_, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
 	must(t, err)
 	_, _, err = l.Reconcile()

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
-	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/tablerows"
@@ -23,14 +22,13 @@ const (
 	streamWords
 )
 
-// Stream is the ledger of a stream's sink: the provisional rows that the sink has received. A stream cannot retract these
-// rows, but the sink need not get them twice.
+// Stream is the ledger of a stream's sink: the provisional rows that v0.4.0 or an earlier release has written there. No
+// run adds to it. A stream cannot retract these rows, but the sink must not get them twice.
 type Stream struct {
 	entries
 	salt     uint64 // changes the hash of every row
 	rows     tablerows.Encoder
 	keys     statestore.Keys
-	held     atomic.Int64                // see HoldBack
 	outdated []connector.ProvisionalRows // see TakeOutdated
 
 	// earliest is the earliest event time that Expire has kept in its last complete pass. keeps is the same for the pass
@@ -45,67 +43,56 @@ func (b *Book) Stream(name string, salt uint64) *Stream {
 
 // Filter returns b without the rows that the sink already has.
 func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
-	return s.FilterWithHashes(b, nil)
-}
-
-// Flushing reports whether rows are provisional.
-func (s *Stream) Flushing() bool { return s.book.endFlush != 0 }
-
-// FilterWithHashes is like Filter. Unless hashes is nil, it also stores there the hash of each row that stays, by row number.
-func (s *Stream) FilterWithHashes(b *columnar.Batch, hashes []uint64) (*columnar.Batch, error) {
-	if !s.active() {
+	if !s.inherited {
 		return b, nil
 	}
 	s.book.mu.Lock()
 	defer s.book.mu.Unlock()
 	s.encode(b)
 	t := s.family.At(s.ns)
-	slots, err := s.find(t)
-	if err != nil {
+	s.slots = slices.Grow(s.slots[:0], len(s.sel))[:len(s.sel)]
+	if err := t.Fetch(&s.keys, s.sel, s.slots); err != nil {
 		return nil, err
 	}
-	write, j := make([]int32, 0, b.Len()), -1
+	lacking, j := make([]int32, 0, b.Len()), -1
 	for row := range b.Selected() {
 		j++
-		fresh := slots[j] == 0
-		if s.book.endFlush != 0 {
-			fresh = countProvisional(t.Words()[slots[j]:], s.book.endFlush, b, row)
-		} else if !fresh {
-			if fresh, err = s.countDown(t, int32(j)); err != nil {
+		has := s.slots[j] != 0
+		if has {
+			var err error
+			if has, err = s.match(t, j, eventTimeOf(b, row)); err != nil {
 				return nil, err
 			}
 		}
-		if fresh {
-			write = append(write, row)
-		}
-		if fresh && hashes != nil {
-			hashes[row] = binary.LittleEndian.Uint64(s.keys.Data[s.keys.Off[j]:])
+		if !has {
+			lacking = append(lacking, row)
 		}
 	}
-	return b.Select(write), nil
+	return b.Select(lacking), nil
 }
 
-// find returns the slot of each key in s.keys, or 0 for a key without an entry. In an end-of-input flush it creates the
-// missing entries.
-func (s *Stream) find(t *statestore.Table) ([]statestore.Slot, error) {
-	s.slots = slices.Grow(s.slots[:0], len(s.sel))[:len(s.sel)]
-	if s.book.endFlush != 0 {
-		return s.slots, t.Upsert(&s.keys, s.sel, s.slots)
+// match pairs the row with key i with one of the sink's copies, and returns false if none is left. A final row uses its
+// copy up. A provisional row only marks it as seen.
+func (s *Stream) match(t *statestore.Table, i int, at int64) (bool, error) {
+	var slot [1]statestore.Slot
+	if err := t.Upsert(&s.keys, s.sel[i:i+1], slot[:]); err != nil {
+		return false, err
 	}
-	return s.slots, t.Fetch(&s.keys, s.sel, s.slots)
-}
-
-// countProvisional counts a row of an end-of-input flush, and reports whether the sink lacks this copy.
-func countProvisional(entry []uint64, endFlush uint64, b *columnar.Batch, row int32) bool {
-	if entry[seenIn] != endFlush {
-		entry[seenIn], entry[copiesSeen] = endFlush, 0
+	entry := t.Words()[slot[0]:]
+	switch copies, flush := entry[copiesWritten], s.book.endFlush; {
+	case flush != 0:
+		if entry[seenIn] != flush {
+			entry[seenIn], entry[copiesSeen] = flush, 0
+		}
+		seen := entry[copiesSeen]
+		entry[copiesSeen], entry[eventTime] = min(seen+1, copies), uint64(at)
+		return seen < copies, nil
+	case copies > 1:
+		entry[copiesWritten]--
+		return true, nil
+	default:
+		return copies == 1, t.Remove(slot[0])
 	}
-	entry[eventTime] = uint64(eventTimeOf(b, row))
-	if entry[copiesSeen]++; entry[copiesSeen] <= entry[copiesWritten] {
-		return false
-	}
-	entry[copiesWritten]++
-	return true
 }
 
 // eventTimeOf returns a row's event time, or MaxTime if that is unknown. An error row has the failed row's time in a column.
@@ -119,21 +106,6 @@ func eventTimeOf(b *columnar.Batch, row int32) int64 {
 		}
 	}
 	return columnar.MaxTime
-}
-
-// countDown makes one provisional copy of the row with key i final. It returns true if no copy was left, so that the sink
-// lacks the row.
-func (s *Stream) countDown(t *statestore.Table, i int32) (fresh bool, err error) {
-	var slot [1]statestore.Slot
-	if err := t.Upsert(&s.keys, []int32{i}, slot[:]); err != nil {
-		return false, err
-	}
-	copies := t.Words()[slot[0]+copiesWritten]
-	if copies > 1 {
-		t.Words()[slot[0]+copiesWritten]--
-		return false, nil
-	}
-	return copies == 0, t.Remove(slot[0])
 }
 
 // encode sets s.keys to the keys of the selected rows, and s.sel to the indexes of all these keys.

@@ -43,7 +43,7 @@ func (b *Book) Table(name string, schema *columnar.Schema, key []int) *Table {
 // Filter returns upserts without the changes that the sink already has. upserts is changes without
 // the retractions that the next row replaces.
 func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error) {
-	if !l.active() {
+	if !l.inherited && l.book.endFlush == 0 {
 		return upserts, nil
 	}
 	l.book.mu.Lock()

@@ -202,7 +202,7 @@ func TestAgingCases(t *testing.T) {
 			file: blueprint{bounded: true, parts: []part{counting("visits", session, false, "k")}},
 			steps: []step{
 				rowsAt(3 * day), trim{[]string{"s1"}, 1}, agedRewind{to: never, consents: true},
-				rowsAt(3*day+7*hour, 3*day+14*hour), agedRewind{to: never}, queriedRows{"visits", 1},
+				rowsAt(3*day+7*hour, 3*day+14*hour), agedRewind{to: never}, rowsAt(5 * day), queriedRows{"visits", 1},
 			},
 		},
 		"the model expected a longer session to have the rows of a topic that was given up": {

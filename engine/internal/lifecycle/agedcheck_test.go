@@ -78,7 +78,7 @@ func (a *aging) holding(p part, shape relation) holding {
 					return !slices.Contains([]string{"k", "g", "window_start", "window_end"}, name)
 				}))
 			}
-			if _, again := h.slots[slot]; again && !a.past.rewound && !a.file.bounded && r.step >= reshaped {
+			if _, again := h.slots[slot]; again && !a.past.rewound && r.step >= reshaped {
 				violated("law 12: a result is written twice", "%s has again\n     %v", p.sink(), r.values)
 			}
 		}
@@ -223,7 +223,7 @@ func (v verdict) compare(law string, wants []relation, inherited taint) {
 			column, identity, v.part.sink(), v.held.rows[identity].values, wanted[identity], must(json.Marshal(v.losses)))
 	}
 	for _, identity := range sortedKeys(wanted) {
-		if _, held := v.held.rows[identity]; !held && len(wanted[identity]) == len(wants) {
+		if _, held := v.held.rows[identity]; !held && len(wanted[identity]) == len(wants) && !v.mayBeOpen(wants[0], wanted[identity][0], v.closed) && !v.file.awaitsEndFlush(v.part) {
 			judge(identity, wanted[identity][0], "", true)
 		}
 	}
@@ -231,6 +231,9 @@ func (v verdict) compare(law string, wants []relation, inherited taint) {
 		got := v.held.rows[identity]
 		if got.step < v.transcript(v.part).trimmed && len(wanted[identity]) < len(wants) {
 			continue // a sweep finds only the keys that the topic still has
+		}
+		if v.mayBeOpen(wants[0], got.values, v.watermark) {
+			violated("law 12: a stream has an open window", "%s has\n     %v", v.part.sink(), got.values)
 		}
 		if wanted[identity] == nil {
 			judge(identity, got.values, "", false)
@@ -247,6 +250,18 @@ func (v verdict) compare(law string, wants []relation, inherited taint) {
 			}
 		}
 	}
+}
+
+// mayBeOpen reports whether a row of a stream is a window of bounded input that ends after a watermark.
+func (v verdict) mayBeOpen(r relation, x values, watermark int64) bool {
+	return v.file.bounded && !r.table && x["window_end"] != nil && instantOf(x["window_end"]) > watermark
+}
+
+// awaitsEndFlush reports whether a part looks up windows of bounded input. All its results are then provisional.
+func (f blueprint) awaitsEndFlush(p part) bool {
+	return f.bounded && p.looksUp() && slices.ContainsFunc(f.upstream(p.from[right]), func(name string) bool {
+		return f.part(name) != nil && f.part(name).aggregate().window.kind != ""
+	})
 }
 
 // same compares two values, of which one may be a float that JSON has written as an integer.
@@ -290,7 +305,7 @@ func (v verdict) checkQueryOverTable(tables model) {
 func (a *aging) checkLookups(before model) {
 	tables := a.tables()
 	for _, p := range a.file.parts {
-		if !p.looksUp() || slices.ContainsFunc(a.file.upstream(p.from[right]), func(name string) bool { return a.career(name).reshaped > 0 }) {
+		if !p.looksUp() || a.file.awaitsEndFlush(p) || slices.ContainsFunc(a.file.upstream(p.from[right]), func(name string) bool { return a.career(name).reshaped > 0 }) {
 			continue
 		}
 		stream, held := tables[p.from[left]], a.holding(p, tables[p.name]).rows

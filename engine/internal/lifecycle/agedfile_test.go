@@ -258,8 +258,6 @@ func (f blueprint) identity(p part, results relation) []string {
 		return []string{"id"}
 	case results.table:
 		return results.key
-	case f.bounded: // a later run replaces a provisional session by a longer one
-		return append(slices.Clone(a.by), "window_start")
 	default:
 		return append(slices.Clone(a.by), "window_start", "window_end")
 	}

@@ -1,27 +1,16 @@
 package lifecycle
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/engine"
 )
 
 // A tally holds what the checks need to know of the runs so far.
 type tally struct {
-	// runs holds, for each run, the number of events before it. Any run may have reached the end of
-	// its input and written provisional rows.
-	runs []int
-	// forgotAt is the event at which the changelog lost the record of provisional rows; 0 if none.
-	forgotAt    int
 	interrupted bool // a worker was stopped, crashed or froze in the middle of a run
-	crashed     bool // a worker crashed or froze, and may not have counted its last commit
 	rewound     bool // streams may have their rows any number of times
-}
-
-func (w *world) noteRun() {
-	if !slices.Contains(w.runs, w.played) {
-		w.runs = append(w.runs, w.played)
-	}
 }
 
 // A bag is a multiset of rows.
@@ -55,8 +44,15 @@ func (w *world) results(m model) map[string]bag {
 	return all
 }
 
-// checkSinks compares every sink with the model.
-func (w *world) checkSinks() {
+// checkSinks compares every sink with the model. A stream lacks as many rows as the last run says that it has held back.
+func (w *world) checkSinks(last engine.Stats) {
+	held := map[string]int{}
+	for _, n := range last.Nodes {
+		held[n.Name] = int(n.HeldBack)
+	}
+	if w.pipeline.judged && held[lateTopic] > 0 { // the model takes the engine's word, which a later run will give
+		return
+	}
 	m := w.model(w.played)
 	results := w.results(m)
 	for _, name := range sortedKeys(results) {
@@ -65,54 +61,33 @@ func (w *world) checkSinks() {
 		for _, x := range r.rows {
 			want[r.show(x.values)]++
 		}
-		most, what := want, "table"
+		lacks, surplus, what := want.minus(got), got.minus(want), "table"
 		if !r.table {
 			what = "stream"
-			if !w.pipelineAfter(0).follows() {
-				most = w.withProvisionalRows(s.from)
-			}
 		}
-		lacks, surplus := want.minus(got), got.minus(most)
 		if w.rewound && !r.table {
-			surplus = slices.DeleteFunc(surplus, func(row string) bool { return most[row] > 0 })
+			surplus = slices.DeleteFunc(surplus, func(row string) bool { return want[row] > 0 })
 		}
 		switch {
-		case lacks != nil:
-			violated("a "+what+" lacks rows", "%s lacks\n%s\nand should not have\n%s", s.name, lines(lacks), lines(surplus))
+		case len(lacks) > held[name]:
+			violated("a "+what+" lacks rows", "%s has %d rows held back, but lacks\n%s\nand should not have\n%s", s.name, held[name], lines(lacks), lines(surplus))
 		case len(surplus) > 0:
 			violated("a "+what+" has too many rows", "%s should not have\n%s", s.name, lines(surplus))
+		case held[name] > 0 && (r.table || !r.waits && !isRejects(s.from)):
+			violated("final rows are held back", "%s lacks\n%s", s.name, lines(lacks))
+		case len(lacks) < held[name] && !w.rewound:
+			violated("held rows are miscounted", "%s has %d rows held back, but lacks only\n%s", s.name, held[name], lines(lacks))
 		}
-		w.checkMarks(name, r, want, most)
+		w.checkMarks(name, r, want, held[name])
 	}
 }
 
-// withProvisionalRows returns the most that a stream's sink may hold: every run adds those of its
-// rows that the run before did not have.
-func (w *world) withProvisionalRows(port string) bag {
-	most, before := bag{}, bag{}
-	for _, events := range w.runs {
-		r, now := w.model(events)[port], bag{}
-		for _, x := range r.rows {
-			identity := fmt.Sprint(x.time, x.values)
-			if now[identity]++; now[identity] > before[identity] {
-				most[r.show(x.values)]++
-			}
-			if events == w.forgotAt && r.waits {
-				most[r.show(x.values)]++
-			}
-		}
-		before = now
-	}
-	return most
-}
-
-// checkCounts compares what the runs have counted with the model and the sinks.
+// checkCounts compares what the runs have counted with the model.
 func (w *world) checkCounts() {
 	if w.rewound {
 		return
 	}
 	var late, provisional, aborts int64
-	outdated := map[string]int64{}
 	for _, k := range w.workers {
 		stats := k.pipeline.Stats()
 		aborts += stats.Aborts
@@ -123,7 +98,6 @@ func (w *world) checkCounts() {
 		}
 		for _, n := range stats.Nodes {
 			late += n.Late
-			outdated[n.Name] += n.Outdated
 		}
 	}
 	m, wantLate := w.model(w.played), 0
@@ -133,14 +107,5 @@ func (w *world) checkCounts() {
 	// A row that is read again counts again, and so does one that only the end of input releases.
 	if late < int64(wantLate) || late > int64(wantLate)+provisional && !w.interrupted && aborts == 0 {
 		violated("late rows are miscounted", "the runs counted %d instead of %d", late, wantLate)
-	}
-	if w.crashed || w.forgotAt > 0 {
-		return
-	}
-	for name, got := range w.results(m) {
-		r := m[w.pipeline.sink(name).from]
-		if surplus := len(got.minus(nil)) - len(r.rows); !r.table && outdated[name] != int64(surplus) {
-			violated("outdated rows are miscounted", "%s holds %d, and the runs counted %d", name, surplus, outdated[name])
-		}
 	}
 }

@@ -6,8 +6,8 @@
 // naive model that sees all input at once. These laws must hold:
 //
 //  1. Pieces equal the whole. Runs over growing input leave every table as one run would, and write
-//     every row of a stream that one run would. Late rows are counted, and so are the provisional
-//     rows that a stream cannot take back. The exception: old rows are late in a new file, and in one
+//     every final row of a stream once, and no other. Late rows are counted, and so are the provisional
+//     rows that a stream does not get. The exception: old rows are late in a new file, and in one
 //     that a newer file has superseded; see law 9.
 //  2. An edit behind a table equals a fresh start, or is refused with a remedy that works. So does one
 //     that reads or retypes a column of rows that an operator holds. Any other edit

@@ -61,7 +61,6 @@ func (f *fleet) boot(i int) {
 		f.on[i] = f.newWorker(f.machines[i])
 		f.on[i].start()
 	}
-	f.noteRun()
 }
 
 // staff starts as many workers as the file asks for, unless some are running.
@@ -71,7 +70,6 @@ func (f *fleet) staff() {
 			f.boot(i)
 		}
 	}
-	f.noteRun()
 }
 
 // reap forgets the workers that have ended. Only SIGTERM may end one.

@@ -174,7 +174,7 @@ func (c crash) play(w *world) {
 		disk = k.machine.disk.CrashClone(rand.New(rand.NewPCG(uint64(c.step), 0)))
 	}
 	k.kill()
-	w.active, w.crashed, k.machine.disk = nil, true, disk
+	w.active, k.machine.disk = nil, disk
 	for path := range w.outputFiles() {
 		if _, ok := files[path]; !ok {
 			check(os.Remove(path))

@@ -98,7 +98,6 @@ func (c changelogLoss) play(w *world) {
 		case !refused || round == remedyRounds:
 			violated("a remedy does not work", "with %+v the run returned: %v", w.policy, err)
 		}
-		w.forgotAt = w.played
 		w.followRemedies(refusal.Lost)
 	}
 }

@@ -26,7 +26,7 @@ func (f freeze) play(w *world) {
 	if w.frozen = w.interrupt(f.step); w.frozen == nil {
 		return
 	}
-	w.active, w.crashed = nil, true
+	w.active = nil
 	w.here, w.elsewhere = w.elsewhere, w.here
 	if w.here.worker = w.elsewhere.worker; !f.sameName {
 		w.here.worker = fmt.Sprint("w", w.played)

@@ -163,9 +163,6 @@ func runUntil(ctx context.Context, link *link, killedAt int, command func(contex
 
 // checkWrittenAgain checks that the sink of every stream got its rows from the time on once more.
 func (r rewind) checkWrittenAgain(w *world, before map[string]bag) {
-	if count[follow](w.past()) > 0 { // the sinks have provisional rows of windows that are open
-		return
-	}
 	if w.pipeline.maxSkew > 0 { // a partition that is ahead can wait with its rows until the others get more
 		return
 	}
@@ -189,9 +186,9 @@ func (r rewind) checkWrittenAgain(w *world, before map[string]bag) {
 	}
 }
 
-// checkMarks checks that the records which a rewind's exact marks leave to queries have all rows of want, and
-// no more than most.
-func (w *world) checkMarks(name string, r relation, want, most bag) {
+// checkMarks checks that the records which a rewind's exact marks leave to queries are the rows of want, except
+// those that are held back.
+func (w *world) checkMarks(name string, r relation, want bag, held int) {
 	sinks := w.current().sinks
 	s := sinks[slices.IndexFunc(sinks, func(s sink) bool { return s.name == name })]
 	if !w.rewound || s.connector != "topic" || s.suffix != "" {
@@ -210,7 +207,7 @@ func (w *world) checkMarks(name string, r relation, want, most bag) {
 	}) {
 		got[r.show(v)]++
 	}
-	if lacks, surplus := want.minus(got), got.minus(most); len(lacks)+len(surplus) > 0 {
+	if lacks, surplus := want.minus(got), got.minus(want); len(lacks) > held || len(surplus) > 0 {
 		violated("a query after a rewind is wrong", "with the marks %s, %s lacks\n%s\nand should not have\n%s", must(json.Marshal(marks)), s.name, lines(lacks), lines(surplus))
 	}
 }

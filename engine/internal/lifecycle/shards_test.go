@@ -108,7 +108,6 @@ func (s suspend) String() string { return fmt.Sprint(s.moment, " freezes for ", 
 
 func (s suspend) play(w *world) {
 	if k := w.fleet.reach(s.moment); k != nil {
-		w.crashed = true
 		k.alarm = time.AfterFunc(s.lasts, func() { w.fleet.resume(k) })
 	}
 }
@@ -123,7 +122,6 @@ func (d disconnect) String() string { return fmt.Sprint(d.moment, " is cut off f
 
 func (d disconnect) play(w *world) {
 	if k := w.fleet.reach(d.moment); k != nil {
-		w.crashed = true
 		k.link.failFor(d.lasts)
 		k.link.release()
 	}
@@ -171,7 +169,7 @@ func (f *fleet) abandon(machine int, fate diskFate) {
 	k.abandoned.Store(true)
 	k.link.hold()
 	synctest.Wait()
-	switch f.on[machine], f.crashed = nil, true; fate {
+	switch f.on[machine] = nil; fate {
 	case diskKept:
 		m.disk = m.disk.KillClone()
 	case diskPowerless:

@@ -175,7 +175,6 @@ func (w *world) start() *worker {
 		w.active = w.newWorker(w.here)
 		w.active.start()
 	}
-	w.noteRun()
 	return w.active
 }
 
@@ -197,7 +196,6 @@ func (w *world) awaitIdle() {
 func (w *world) tryRun(m *machine) error {
 	k := w.newWorker(m)
 	k.start()
-	w.noteRun()
 	if w.fleet != nil {
 		w.fleet.await(func() []*worker { return slices.DeleteFunc([]*worker{k}, (*worker).ended) })
 	} else {
@@ -210,9 +208,9 @@ func (w *world) tryRun(m *machine) error {
 func (w *world) catchUp() {
 	w.awaitIdle()
 	w.behind = false
-	if w.active != nil && w.active.ended() {
+	if k := w.active; k != nil && k.ended() {
 		w.stop()
-		w.checkSinks()
+		w.checkSinks(k.pipeline.Stats())
 	}
 }
 
@@ -236,7 +234,7 @@ func (w *world) stop() {
 func (w *world) finish() {
 	if w.pipeline.endless {
 		w.drain()
-		w.checkSinks()
+		w.checkSinks(engine.Stats{})
 	} else if (wake{}).play(w); w.behind {
 		w.catchUp()
 	}

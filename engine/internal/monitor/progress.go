@@ -58,6 +58,7 @@ type Node struct {
 	In, Late, Errors atomic.Int64
 	RedriveErrors    atomic.Int64 // the Errors of redriven dead letters, which on_error.max_rate ignores
 	Outdated, TooOld atomic.Int64 // see NodeStats
+	HeldBack         atomic.Int64 // likewise
 	NoTopic          atomic.Bool  // likewise
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	own              operators.Counters

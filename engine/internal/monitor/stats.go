@@ -89,8 +89,11 @@ type NodeStats struct {
 	Late, Errors      int64
 	LastError         string // why the latest failed row failed; "" if none has
 	LastErrorPosition string
-	// Outdated counts the rows that a stream's sink received when the input of an earlier run ended,
-	// and that the input read since has changed or removed. A stream cannot take them back.
+	// HeldBack counts the rows that a stream's sink did not get at the end of bounded input, because later input can
+	// change them. They are not part of In.
+	HeldBack int64
+	// Outdated counts such rows that v0.4.0 or an earlier release did write, and that the input read since has changed
+	// or removed. A stream cannot take them back.
 	Outdated int64
 	// TooOld counts the rows that a sink has skipped because of its max_age. They are not part of In.
 	TooOld int64
@@ -200,7 +203,7 @@ func (p *Progress) measure() shardStats {
 func (st *Node) snapshot(n *dsl.Node) NodeStats {
 	times, tasks := st.Time.Total()
 	s := NodeStats{
-		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(), TooOld: st.TooOld.Load(),
+		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(), TooOld: st.TooOld.Load(), HeldBack: st.HeldBack.Load(),
 		NoTopic: st.NoTopic.Load(), Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
 		StateBytes: st.StateBytes.Load(), StateKeys: st.StateKeys.Load(),
 		StateDiskBytes: st.StateDiskBytes.Load(), StateKeysOnDisk: st.StateKeysOnDisk.Load(),

@@ -141,6 +141,7 @@ func (s *NodeStats) add(o NodeStats) {
 	s.Errors += o.Errors
 	s.Outdated += o.Outdated
 	s.TooOld += o.TooOld
+	s.HeldBack += o.HeldBack
 	s.NoTopic = s.NoTopic || o.NoTopic
 	s.BytesIn += o.BytesIn
 	s.BytesOut += o.BytesOut

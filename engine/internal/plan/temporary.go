@@ -77,6 +77,13 @@ func (p *Plan) streamsToSink(n *dsl.Node) bool {
 	})
 }
 
+// FeedsStreamSink reports whether a node's results reach the sink of a stream, other than one of failed rows.
+func (p *Plan) FeedsStreamSink(n *dsl.Node) bool {
+	return slices.ContainsFunc(p.Graph.Nodes, func(sink *dsl.Node) bool {
+		return sink.Kind == dsl.Sink && sink.Table == nil && sink.Schema != dsl.ErrorSchema && Feeding(p.Graph, sink)[n]
+	})
+}
+
 // onlyInserts reports whether all tables that an operator reads come from silent operators. Such tables never retract a
 // row.
 func onlyInserts(n *dsl.Node, silent []*dsl.Node) bool {
@@ -111,7 +118,7 @@ func (p *Plan) HoldsTable(sink *dsl.Node) bool {
 
 // FillsLedgers reports whether a run can write to the ledger of any sink.
 func (p *Plan) FillsLedgers() bool {
-	return !p.Temporary && p.Graph.Bounded() || slices.ContainsFunc(p.TableSinks(), p.HoldsTable)
+	return slices.ContainsFunc(p.TableSinks(), func(n *dsl.Node) bool { return !p.Temporary && p.Graph.Bounded() || p.HoldsTable(n) })
 }
 
 // CheckpointEvery returns the time between two checkpoints, or 0 if there are none.

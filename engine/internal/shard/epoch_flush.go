@@ -15,8 +15,8 @@ import (
 //  2. The end-of-input flush sends MaxTime through the graph and commits the output, but no operator state.
 //     Its rows are provisional: the next run resumes the open windows and emits them again.
 //
-// Only the sinks are then ahead of the state. Each sink has a ledger that records the difference, and the flush does
-// commit the ledgers (see package ledger).
+// The sink of a stream could not take such rows back, so it gets none. Only the sinks of tables are then ahead of the
+// state. Each has a ledger that records the difference, and the flush does commit the ledgers (see package ledger).
 //
 // The state changes of a flush that fits into one epoch are rolled back in memory. A larger flush takes several epochs
 // (steps), between which its changes must be evicted to disk, so the operators' stores are forked after the first step.
@@ -81,7 +81,7 @@ func (s *Shard) runEndFlush(ctx context.Context, ex *dataflow.Execution) error {
 		}
 		if e.Last {
 			s.endFlush.ended = s.Last.Number.Load()
-			s.ledgers.warnOfHeld(s.Logger)
+			s.ledgers.warnOfHeld()
 			return nil
 		}
 	}

@@ -172,7 +172,7 @@ func New(o Options) *Shard {
 		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.reportRetry}
-	s.ledgers = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress}
+	s.ledgers = &ledgers{plan: o.Plan, client: o.Client, txn: s.txn, last: s.Last, progress: o.Progress, logger: o.Logger}
 	s.counters = counters{progress: o.Progress, last: s.Last}
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.points = rewindPoints{Options: &s.Options, txn: s.txn, last: s.Last}
@@ -302,7 +302,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 		SinkWatermarks: func() map[sinkwatermark.Target]int64 { return s.Last.Sinks.Watermarks },
 		Plan:           s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.Operators.EmittedBy, Spared: s.Last.Provenance.Spared,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, OpenLateTopic: s.lateOpener(),
-		Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
+		Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of, Provisional: s.ledgers.isProvisional,
 		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes, PacedTo: s.pacedTo(),
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
 	}, err

@@ -29,6 +29,9 @@ type ledgers struct {
 	txn      *commit.Transaction
 	last     *committed.Epoch
 	progress *monitor.Progress
+	logger   *slog.Logger
+
+	provisional bool // an end-of-input flush has begun, whose changes of state will not be kept
 
 	state   *statestore.Task
 	book    *ledger.Book                 // nil if there are no ledgers
@@ -42,7 +45,7 @@ type ledgers struct {
 
 // close forgets the ledgers, whose state is about to be replaced.
 func (l *ledgers) close() {
-	*l = ledgers{plan: l.plan, client: l.client, txn: l.txn, last: l.last, progress: l.progress}
+	*l = ledgers{plan: l.plan, client: l.client, txn: l.txn, last: l.last, progress: l.progress, logger: l.logger}
 }
 
 // open opens the ledger of every sink, if the pipeline keeps ledgers.
@@ -82,10 +85,16 @@ func (l *ledgers) of(sink *dsl.Node) (*ledger.Stream, *ledger.Table) {
 
 // beginEndFlush begins the end-of-input flush whose first epoch has the given number.
 func (l *ledgers) beginEndFlush(number uint64) {
+	l.provisional = !l.plan.Temporary
+	for _, n := range l.plan.Graph.Nodes {
+		l.progress.Node(n).HeldBack.Store(0) // a failed flush has counted the same rows
+	}
 	if l.book != nil {
 		l.book.BeginEndFlush(number)
 	}
 }
+
+func (l *ledgers) isProvisional() bool { return l.provisional }
 
 // keepTags tells the ledgers that the end-of-input flush takes more than one epoch; see ledger.Book.KeepFlushNumbers.
 func (l *ledgers) keepTags() {
@@ -104,12 +113,12 @@ func (l *ledgers) finishEndFlush(ex *dataflow.Execution) (done bool, err error) 
 	return l.correctSinks(ex, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Reconcile() })
 }
 
-// warnOfHeld logs a warning for each sink from which the finished end-of-input flush has held changes back.
-func (l *ledgers) warnOfHeld(log *slog.Logger) {
-	for n, stream := range l.streams {
-		if held := stream.Held(); held > 0 {
-			log.Warn("changes that only the end of input causes, such as those of open windows, are held back until later input makes them final; "+
-				"to get them now, write the table itself or run without --data", "sink", n.Name, "changes", held)
+// warnOfHeld logs a warning for each stream's sink from which the finished end-of-input flush has held rows back.
+func (l *ledgers) warnOfHeld() {
+	for _, n := range l.plan.Graph.Nodes {
+		if held := l.progress.Node(n).HeldBack.Load(); held > 0 {
+			l.logger.Warn("results that are still open, such as the last window, are held back until later input makes them final, since this sink cannot take a row back; "+
+				"to get them now, write a table, or run without --data and --brokers", "sink", n.Name, "rows", held)
 		}
 	}
 }
@@ -202,6 +211,10 @@ func (l *ledgers) finalize() {
 	l.state.Commit()
 	for n, rows := range l.outdated {
 		l.progress.Node(n).Outdated.Add(rows)
+		if rows > 0 {
+			l.logger.Warn("the sink has rows that an earlier release wrote for open windows, and later input has outdated them; "+
+				"only queries of a topic leave them out, so see the upgrade steps in CHANGELOG.md", "sink", n.Name, "rows", rows)
+		}
 	}
 	clear(l.outdated)
 }

@@ -197,7 +197,8 @@ func (b *backfillPlan) finalUntil(n *dsl.Node) int64 {
 	if until == columnar.MaxTime { // no input is left to give a watermark, but windows without a row yet are not final
 		until = committed.Accepts(n, b.finder.past.highestKnownEventTime(n))
 	}
-	if highest := b.finder.past.highestEventTime(n); slices.Contains(b.graph.operators, n) && last.Sinks.HasLedgers && highest != columnar.MaxTime {
+	flushed := last.Sinks.HasLedgers && !b.finder.past.plan.FeedsStreamSink(n) // which gets no open window
+	if highest := b.finder.past.highestEventTime(n); slices.Contains(b.graph.operators, n) && flushed && highest != columnar.MaxTime {
 		// The oldest of several files holds later windows open, but the end of the input has emitted them.
 		until = max(until, committed.Accepts(n, highest))
 	}

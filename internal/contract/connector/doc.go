@@ -32,7 +32,7 @@
 //
 //   - Before a pipeline's first epoch: [AppendingSink].
 //   - Before the first Write: [LogOpener], [ConcurrentSink] and [WatermarkSink].
-//   - Before a Write of forwarded or provisional rows: [ForwardingSink] and [ProvisionalSink].
+//   - Before a Write of forwarded rows: [ForwardingSink].
 //
 // In the other direction, a connector gets [IntakeReading], [ForwardedTopics], [OtherTargets] and [GapConsent] from
 // connectors.Service, and the engine's connectors.LogWriter is a [HeaderWriter] and a [BatchWriter].

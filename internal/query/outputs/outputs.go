@@ -70,11 +70,9 @@ type Sink struct {
 	dsl.Results
 	// Lineage describes the columns that are estimates, totals or the bounds of windows.
 	Lineage lineage.Columns `json:"lineage,omitempty"`
-	// Bounded is set if the input ends, which closes all windows.
+	// Bounded is set if the input ends, and the sink then gets the open windows too.
 	Bounded bool `json:"bounded,omitzero"`
-	// Provisional tells the clients of the console's API that the topic can hold outdated rows that no key reveals.
-	Provisional bool `json:"provisional,omitzero"`
-	// Tagged is set if its provisional records have a header, and Outdated records name those that no longer count.
+	// Tagged is set if any provisional records have a header, and Outdated records name those that no longer count.
 	Tagged bool `json:"tagged,omitzero"`
 	// Untagged, if not nil, is the end of the provisional records for which that does not hold.
 	Untagged *Mark `json:"untagged,omitempty"`
@@ -143,10 +141,16 @@ func Of(g *dsl.Graph) *Outputs {
 	return o
 }
 
+// Resumable adapts the description to a run that a later one can continue. Its streams get no open windows.
+func (o *Outputs) Resumable() {
+	for i := range o.Sinks {
+		o.Sinks[i].Bounded = o.Sinks[i].Bounded && o.Sinks[i].Table
+	}
+}
+
 func sinkOf(g *dsl.Graph, n *dsl.Node, columns lineage.Columns) Sink {
 	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Table: n.Table != nil, Results: g.Results(n), Lineage: columns, Bounded: g.Bounded(), Tagged: n.Table == nil}
 	s.Format, s.Options = n.Format.Name, map[string]string{}
-	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	if w := n.Dating.Windows; len(w) == 1 {
 		s.WindowGrid = w[0].Op.Timing.Grid
 	}
