@@ -256,7 +256,7 @@ sinks: {o: {from: sum, topic: out}, windows: {from: w, topic: wide}, dead: {from
 		})
 }
 
-// Only a pipeline that has late rows needs rights on their topic. It keeps no row back to do without them.
+// Only a pipeline that can keep late rows needs rights on their topic.
 func TestTheRightsForLateRowsAreNamed(t *testing.T) {
 	t.Parallel()
 	admin, anna := guarded(t)

@@ -408,11 +408,11 @@ func TestTargetRejectsRows(t *testing.T) {
 
 func TestRowTooLargeForTheOutbox(t *testing.T) {
 	inRemoteSite(t, func(t *testing.T, s *site, r *remote) {
-		spec := client.TopicSpec{Name: "p.outbox.o", Partitions: 1, Configs: map[string]string{"max.message.bytes": "500", "retention.ms": "604800000"}}
+		spec := client.TopicSpec{Name: "p.outbox.o", Partitions: 1, Configs: map[string]string{"max.message.bytes": "500", "retention.ms": "3600000"}}
 		s.must(s.client.EnsureTopics(t.Context(), spec))
 		file := strings.Replace(remoteFile(""), "sinks:\n  o: {from: s,", "operators: {m: {from: s, map: {text: 'v == 2 ? \""+strings.Repeat("x", 600)+"\" : \""+strings.Repeat("y", 200)+"\"'}}}\nsinks:\n  o: {from: m,", 1)
 		if err := s.start(file, Options{}).wait(); !strings.Contains(fmt.Sprint(err), "could lose rows that wait: run `millrace config set") {
-			t.Fatalf("on a topic with retention the run ends with %v", err)
+			t.Fatalf("on a topic with a short retention the run ends with %v", err)
 		}
 		s.must(s.client.DeleteTopics(t.Context(), spec.Name))
 		spec.Configs["retention.ms"] = "-1"

@@ -104,9 +104,7 @@ func (cs *copies) List(ctx context.Context, _ string) (found []pertable.Copy, _ 
 }
 
 func (cs *copies) readStates(ctx context.Context) (map[string]string, error) {
-	compact, tuning := map[string]string{"cleanup.policy": "compact"}, newtopic.TableConfigs()
-	delete(tuning, "cleanup.policy") // a cluster may refuse the tuning, but states must never expire
-	if err := cs.client.EnsureTopics(ctx, client.TopicSpec{Name: cs.states, Partitions: 1, Configs: compact, Tuning: tuning}); err != nil {
+	if err := cs.client.EnsureTopics(ctx, newtopic.StatesSpec(cs.states)); err != nil {
 		return nil, err
 	}
 	starts, ends, err := logrange.Bounds(ctx, cs.client, client.HighWatermark, client.TopicPartition{Topic: cs.states})

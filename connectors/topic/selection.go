@@ -76,6 +76,9 @@ func (s *source) list(topics []*client.Topic) error {
 	numbered := map[int32]client.TopicPartition{}
 	for _, t := range topics {
 		for p := range t.Partitions {
+			if s.intake && p > 0 {
+				break // nothing writes the others, so they would hold back the watermark
+			}
 			tp := client.TopicPartition{Topic: t.Name, Partition: int32(p)}
 			number := s.number(tp)
 			if other, taken := numbered[number]; taken {

@@ -35,7 +35,7 @@ func TestOutputs(t *testing.T) {
 		return o != nil
 	})
 	stop()
-	if configs, err := client.New(s.Cluster, client.Options{}).TopicConfigs(t.Context(), "hours"); err != nil || configs["segment.ms"] != "3600000" || configs["min.cleanable.dirty.ratio"] != "0.2" {
+	if configs, err := client.New(s.Cluster, client.Options{}).TopicConfigs(t.Context(), "hours"); err != nil || configs["segment.ms"] != "3600000" || configs["min.cleanable.dirty.ratio"] != "0.1" {
 		t.Errorf("the table's topic has %v, %v", configs, err)
 	}
 	want(t, s, "/shop/outputs", 200, `"options":{"delimiter":";","zone":"America/Lima"}`, `"sink":"hours"`, "!"+consoletest.Secret, "!unreadable",

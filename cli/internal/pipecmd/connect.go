@@ -3,6 +3,9 @@ package pipecmd
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,8 +24,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// checker finds the errors and warnings of a pipeline that its file alone does not show.
-type checker func(*dsl.Graph) (errs, warnings spec.Errors)
+// checker finds the errors and warnings of a pipeline that its file alone does not show. lines are for people to read.
+type checker func(*dsl.Graph) (errs, warnings spec.Errors, lines []string)
 
 // connectFlags is lint's --connect, with the flags that name a schema registry.
 type connectFlags struct {
@@ -48,7 +51,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 		if err != nil {
 			return err
 		}
-		return do(withTopics(ctx, client.New(cluster, client.Options{Logger: t.Logger()}), connecting(ctx, t, registry)))
+		return do(withTopics(ctx, engine.Options{Cluster: cluster, Logger: t.Logger(), Principal: f.remote.Security.Principal()}, connecting(ctx, t, registry)))
 	}
 	switch {
 	case err != nil:
@@ -68,7 +71,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 }
 
 func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) checker {
-	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
+	return func(g *dsl.Graph) (errs, warnings spec.Errors, _ []string) {
 		for _, f := range engine.Check(ctx, engine.Options{Graph: g, Logger: t.Logger(), Services: launch.Services{registry}}) {
 			e := spec.Errorf(f.Node.Pos, "setup", "%s %s: %s", f.Node.Kind, f.Node.Name, f.Problem)
 			e.Hint = f.Fix
@@ -82,14 +85,15 @@ func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) 
 			}
 			errs = append(errs, e)
 		}
-		return errs, warnings
+		return errs, warnings, nil
 	}
 }
 
-// withTopics adds the findings about the topics of sinks to a checker.
-func withTopics(ctx context.Context, c *client.Client, check checker) checker {
-	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
-		errs, warnings = check(g)
+// withTopics adds the findings about the pipeline's topics to a checker.
+func withTopics(ctx context.Context, o engine.Options, check checker) checker {
+	c := client.New(o.Cluster, client.Options{Logger: o.Logger})
+	return func(g *dsl.Graph) (errs, warnings spec.Errors, lines []string) {
+		errs, warnings, _ = check(g)
 		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 		defer cancel()
 		for _, f := range outputs.CheckTopics(ctx, c, g) {
@@ -101,8 +105,51 @@ func withTopics(ctx context.Context, c *client.Client, check checker) checker {
 				warnings = append(warnings, e)
 			}
 		}
-		return errs, warnings
+		o.Graph = g
+		survey, err := engine.SurveyTopics(ctx, o)
+		lines, texts := describeMissing(survey)
+		if err != nil {
+			texts = append(texts, "the pipeline's topics were not checked: "+err.Error())
+		}
+		for _, text := range append(texts, survey.Warnings...) {
+			warnings = append(warnings, spec.Errorf(spec.Pos{File: g.Path, Line: 1, Col: 1}, "topic-settings", "%s", text))
+		}
+		return errs, warnings, lines
 	}
+}
+
+// describeMissing returns the commands that create the missing topics, and warnings for those that a run could not create.
+func describeMissing(survey engine.TopicSurvey) (lines, warnings []string) {
+	var denied []string
+	for _, m := range survey.Missing {
+		line, configs := "  millrace topic create "+m.Name, map[string]string{}
+		if m.Partitions > 0 {
+			line += fmt.Sprint(" -p ", m.Partitions)
+		}
+		maps.Copy(configs, m.Configs)
+		maps.Copy(configs, m.Tuning)
+		for _, name := range slices.Sorted(maps.Keys(configs)) {
+			line += " -c " + name + "=" + configs[name]
+		}
+		if m.Family {
+			line += "  # for each topic that rows choose"
+		}
+		lines = append(lines, line)
+		switch {
+		case m.Refusal == nil:
+		case !errors.Is(m.Refusal, client.ErrNotAuthorized):
+			warnings = append(warnings, "the cluster would refuse to "+m.Refusal.Error())
+		case !m.Family: // the survey warns of it
+			denied = append(denied, m.Name)
+		}
+	}
+	if denied != nil {
+		warnings = append(warnings, "this user may not create "+strings.Join(denied, ", ")+"; create them as listed, or grant create")
+	}
+	if lines != nil {
+		lines = slices.Insert(lines, 0, "missing topics, which the pipeline creates if it may:")
+	}
+	return lines, warnings
 }
 
 // topicsTimeout bounds the look at a pipeline's topics.

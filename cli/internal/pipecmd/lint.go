@@ -30,7 +30,8 @@ A source whose topic another of these pipelines writes is compared with that sin
 
 --connect also compares each source and sink with its external system, changes nothing there,
 and prints the statement that fixes a fault. For a source with "tables" it lists what would be
-copied, left out and suspended.
+copied, left out and suspended. With --brokers or --data it prints each missing topic with
+its settings.
 
 For code review, -o github annotates a pull request from GitHub Actions, and -o sarif prints
 SARIF 2.1.0. Run it from the repository's root, so that the paths match.
@@ -79,16 +80,16 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 		case err != nil:
 			return err
 		}
-		var tables []string
+		var tables, topics []string
 		if more != nil {
-			found, warnings = more(g)
+			found, warnings, topics = more(g)
 			tables, suspended = surveyTables(ctx, g)
 		}
 		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), file.mismatches, addition.Warnings(g), warnings, suspended)
 		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)
 		kinds := findings.ByKind(g, warnings)
 		if output == "text" {
-			for _, line := range tables {
+			for _, line := range slices.Concat(tables, topics) {
 				_ = style.Fprint(t, line, "\n")
 			}
 			for _, k := range kinds {

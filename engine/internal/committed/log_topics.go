@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -37,7 +38,7 @@ const splitsTombstones = time.Hour
 // splitsDirtyRatio is low enough to compact every closed segment despite an hour of markers.
 const splitsDirtyRatio = "0.1"
 
-// SplitsSpec returns the settings of the splits topic. docs/guide/kafka.md repeats them.
+// SplitsSpec returns the settings of the splits topic.
 func SplitsSpec(p *plan.Plan) client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.SplitsTopic(), Partitions: 1,
@@ -62,12 +63,15 @@ func ChangelogSpec(p *plan.Plan) client.TopicSpec {
 }
 
 // TrimmedSpec returns the settings of an internal topic whose records stay until the pipeline deletes
-// them. Only whole segments leave the disk.
+// them, or as long as the cluster allows. Only whole segments leave the disk.
 func TrimmedSpec(name string, partitions int32) client.TopicSpec {
 	return client.TopicSpec{
 		Name: name, Partitions: partitions,
-		Configs: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"},
-		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes), "max.message.bytes": strconv.Itoa(newtopic.MaxBatchBytes)},
+		Configs: map[string]string{"cleanup.policy": "delete"},
+		Tuning: map[string]string{
+			"retention.ms": "-1", "retention.bytes": "-1",
+			"segment.bytes": strconv.Itoa(changelogSegmentBytes), "max.message.bytes": strconv.Itoa(newtopic.MaxBatchBytes),
+		},
 	}
 }
 
@@ -94,6 +98,32 @@ func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 	}
 	if l.seen.add(topic) {
 		l.logger.Warn(err.Error())
+	}
+	return nil
+}
+
+// CheckOwnTopic fails if a start would refuse the partitions or the settings of an existing internal topic.
+func (l *Log) CheckOwnTopic(ctx context.Context, spec client.TopicSpec) error {
+	if err := l.checkPartitions(ctx, spec); err != nil {
+		return err
+	}
+	if spec.Configs["cleanup.policy"] == "compact" {
+		return l.checkCleanupPolicy(ctx, spec.Name, false)
+	}
+	return l.checkKeepsRows(ctx, spec.Name)
+}
+
+// checkPartitions fails if an existing internal topic has too few partitions. Further partitions stay unused, except in the
+// changelog, where their number decides which partition has a key.
+func (l *Log) checkPartitions(ctx context.Context, spec client.TopicSpec) error {
+	switch has, err := l.Partitions(ctx, spec.Name); {
+	case errors.Is(err, client.ErrUnknownTopic):
+	case err != nil:
+		return err
+	case spec.Name == l.plan.ChangelogTopic() && has != int(spec.Partitions):
+		return fmt.Errorf("topic %s has %d partitions, but %d are needed: set options.state_partitions to %[2]d, or delete the topic if the pipeline has never run", spec.Name, has, spec.Partitions)
+	case has < int(spec.Partitions) && !strings.HasPrefix(spec.Name, l.plan.OutboxTopic("")): // an outbox grows
+		return fmt.Errorf("topic %s has %d partitions but needs %d: run `millrace topic delete %[1]s`, and the pipeline creates it again", spec.Name, has, spec.Partitions)
 	}
 	return nil
 }
@@ -130,21 +160,40 @@ func (l *Log) createTopics(ctx context.Context, again bool) error {
 	if specs, err = l.specsOf(ctx, slices.DeleteFunc(l.plan.Topics(), func(t plan.Topic) bool { return t.Own || t.Reads })); err != nil {
 		return err
 	}
-	specs = slices.Insert(specs, 0, SplitsSpec(l.plan))
+	own, err := l.ownSpecs(ctx)
+	if err == nil && len(l.plan.Stages) > 0 {
+		err = l.checkPartitions(ctx, ChangelogSpec(l.plan))
+	}
+	if err != nil {
+		return err
+	}
+	return l.client.EnsureTopics(ctx, slices.Concat(own[:1], specs, own[1:])...)
+}
+
+// Specs returns the topics that EnsureTopics creates.
+func (l *Log) Specs(ctx context.Context) ([]client.TopicSpec, error) {
+	named, err := l.specsOf(ctx, slices.DeleteFunc(l.plan.Topics(), func(t plan.Topic) bool { return t.Own }))
+	if err != nil {
+		return nil, err
+	}
+	own, err := l.ownSpecs(ctx)
+	return append(named, own...), err
+}
+
+// ownSpecs returns the internal topics that EnsureTopics creates. The first is the splits topic.
+func (l *Log) ownSpecs(ctx context.Context) ([]client.TopicSpec, error) {
+	specs := []client.TopicSpec{SplitsSpec(l.plan)}
 	if len(l.plan.Stages) > 0 {
 		specs = append(specs, ChangelogSpec(l.plan))
 	}
 	for _, n := range l.plan.Intakes() {
 		specs = append(specs, TrimmedSpec(l.plan.IntakeOf(n), 1))
 	}
-	if l.plan.HasArrivalsTopic() {
-		spec, err := l.arrivalsSpec(ctx)
-		if err != nil {
-			return err
-		}
-		specs = append(specs, spec)
+	if !l.plan.HasArrivalsTopic() {
+		return specs, nil
 	}
-	return l.client.EnsureTopics(ctx, specs...)
+	arrivals, err := l.arrivalsSpec(ctx)
+	return append(specs, arrivals), err
 }
 
 func (l *Log) specsOf(ctx context.Context, topics []plan.Topic) (specs []client.TopicSpec, err error) {

@@ -39,7 +39,7 @@ func (l *Log) arrivalsSpec(ctx context.Context) (client.TopicSpec, error) {
 		}
 		longest = max(longest, life)
 	}
-	spec.Configs["retention.ms"] = milliseconds(longest + 24*time.Hour)
+	spec.Tuning["retention.ms"] = milliseconds(longest + 24*time.Hour)
 	return spec, nil
 }
 
@@ -76,7 +76,7 @@ func (l *Log) checkArrivalsRetention(ctx context.Context) {
 		return
 	}
 	configs, err := l.client.TopicConfigs(ctx, spec.Name)
-	wanted := spec.Configs["retention.ms"]
+	wanted := spec.Tuning["retention.ms"]
 	if err != nil || newtopic.MoreGenerous(configs["retention.ms"], wanted) == configs["retention.ms"] {
 		return
 	}

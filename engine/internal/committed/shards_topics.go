@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"errors"
-	"fmt"
 	"strconv"
 
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -24,19 +22,29 @@ func DistributedSpecs(p *plan.Plan) []client.TopicSpec {
 	return []client.TopicSpec{shards, exchange}
 }
 
-// PrepareDistributed creates the topics that a layout of several shards needs. It stores their IDs in next, and the
-// offsets at which next begins in the exchange topic. No other layout may be running.
-func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error {
-	specs := DistributedSpecs(l.plan)
+// CreateDistributed creates and checks the topics that a layout of several shards needs, and stores their IDs in next.
+func (l *Log) CreateDistributed(ctx context.Context, next *layout.Layout) error {
 	next.TopicIDs = map[string]string{}
-	for _, spec := range specs {
-		t, err := l.ensureEnoughPartitions(ctx, spec)
+	for _, spec := range DistributedSpecs(l.plan) {
+		if err := l.checkPartitions(ctx, spec); err != nil {
+			return err
+		}
+		if err := l.client.EnsureTopics(ctx, spec); err != nil {
+			return err
+		}
+		t, err := l.client.DescribeTopic(ctx, spec.Name)
 		if err != nil {
 			return err
 		}
 		next.TopicIDs[t.Name] = hex.EncodeToString(t.ID[:])
 	}
-	if err := cmp.Or(l.checkCleanupPolicy(ctx, l.plan.ShardsTopic(), false), l.checkNoRetention(ctx, l.plan.ExchangeTopic())); err != nil {
+	return cmp.Or(l.checkCleanupPolicy(ctx, l.plan.ShardsTopic(), false), l.checkKeepsRows(ctx, l.plan.ExchangeTopic()))
+}
+
+// PrepareDistributed is CreateDistributed, and also stores the offsets at which next begins in the exchange topic. No
+// other layout may be running.
+func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error {
+	if err := l.CreateDistributed(ctx, next); err != nil {
 		return err
 	}
 	all := logrange.Partitions(l.plan.ExchangeTopic(), 2*next.Shards)
@@ -46,22 +54,4 @@ func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error
 		next.Exchange[tp.Partition] = end
 	}
 	return err
-}
-
-// ensureEnoughPartitions creates a topic unless it exists, and fails if it has too few partitions. A topic that someone
-// else has created may have more partitions than spec.
-func (l *Log) ensureEnoughPartitions(ctx context.Context, spec client.TopicSpec) (*client.Topic, error) {
-	switch has, err := l.Partitions(ctx, spec.Name); {
-	case errors.Is(err, client.ErrUnknownTopic):
-	case err != nil:
-		return nil, err
-	case has < int(spec.Partitions):
-		return nil, fmt.Errorf("topic %s has %d partitions but needs %d: run `millrace topic delete %[1]s`, and the pipeline creates it again", spec.Name, has, spec.Partitions)
-	default:
-		spec.Partitions = int32(has)
-	}
-	if err := l.client.EnsureTopics(ctx, spec); err != nil {
-		return nil, err
-	}
-	return l.client.DescribeTopic(ctx, spec.Name)
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -292,7 +293,7 @@ func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox,
 	case errors.Is(err, client.ErrUnknownTopic):
 		err = l.client.EnsureTopics(ctx, TrimmedSpec(topic, int32(box.Shape.Writers)))
 	case err == nil:
-		if err = l.checkNoRetention(ctx, topic); err == nil && has < box.Shape.Writers {
+		if err = l.checkKeepsRows(ctx, topic); err == nil && has < box.Shape.Writers {
 			err = l.client.GrowTopic(ctx, topic, int32(box.Shape.Writers))
 		} else if err == nil {
 			err = l.client.EnsureTopics(ctx, client.TopicSpec{Name: topic}) // the client may remember a deleted topic of this name
@@ -317,19 +318,21 @@ func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox,
 	return box, err
 }
 
-// checkNoRetention fails if retention or compaction can delete a topic's records, as when someone else has created the
-// topic with a cluster's defaults.
-func (l *Log) checkNoRetention(ctx context.Context, topic string) error {
+// leastRetention is the shortest retention that a topic of waiting rows may have. Longer ones must do, since clusters can
+// cap it. The pipeline stops if retention deletes a row that still waits.
+const leastRetention = 24 * time.Hour
+
+// checkKeepsRows fails if compaction or a short retention can delete the records of a topic that the pipeline trims.
+func (l *Log) checkKeepsRows(ctx context.Context, topic string) error {
 	configs, err := l.client.TopicConfigs(ctx, topic)
 	if errors.Is(err, client.ErrNotAuthorized) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	for name, want := range TrimmedSpec(topic, 0).Configs {
-		if has, ok := configs[name]; ok && has != want {
-			return fmt.Errorf("topic %s could lose rows that wait: run `millrace config set topic/%[1]s cleanup.policy=delete retention.ms=-1 retention.bytes=-1`", topic)
-		}
+	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	if cmp.Or(configs["cleanup.policy"], "delete") != "delete" || err == nil && ms >= 0 && ms < leastRetention.Milliseconds() {
+		return fmt.Errorf("topic %s could lose rows that wait: run `millrace config set topic/%[1]s cleanup.policy=delete retention.ms=-1 retention.bytes=-1`, or set a retention of at least a day", topic)
 	}
 	return nil
 }

@@ -57,8 +57,8 @@ func NewBook(c *client.Client, topic string) *Book {
 	}
 }
 
-// spec returns the settings of the redrive topic. A request is somewhat larger than its record.
-func (b *Book) spec() client.TopicSpec {
+// Spec returns the settings of the redrive topic. A request is somewhat larger than its record.
+func (b *Book) Spec() client.TopicSpec {
 	return client.TopicSpec{
 		Name: b.partition.Topic, Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"},
 		Tuning: map[string]string{"segment.bytes": "52428800", "max.message.bytes": "8388608"},
@@ -115,7 +115,7 @@ func (b *Book) Waiting() []*redrive.Request { return slices.Collect(maps.Values(
 // Ask writes requests, after creating the topic if need be. It returns the requests that the topic rejects for their
 // size.
 func (b *Book) Ask(ctx context.Context, requests []*redrive.Request) (tooLarge []*redrive.Request, err error) {
-	if err := b.client.EnsureTopics(ctx, b.spec()); err != nil {
+	if err := b.client.EnsureTopics(ctx, b.Spec()); err != nil {
 		return nil, err
 	}
 	p := b.client.NewProducer(client.ProducerOptions{})

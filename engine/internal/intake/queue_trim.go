@@ -44,5 +44,5 @@ func (q *queue) deleteOld(ctx context.Context, at view, oldest time.Time) error 
 			return err
 		}
 	}
-	return q.client.DeleteRecords(ctx, client.TopicPartition{Topic: at.Topic}, before)
+	return q.client.Trim(ctx, client.TopicPartition{Topic: at.Topic}, before)
 }

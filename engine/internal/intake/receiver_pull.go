@@ -53,8 +53,12 @@ func (s *Set) pull(ctx context.Context, q *queue, env connectors.Env) error {
 	if err != nil {
 		return err
 	}
-	if p.cursor, _, err = q.lastCursor(ctx, p.out.topic, client.HighWatermark); err != nil {
+	var at int64
+	if p.cursor, at, err = q.lastCursor(ctx, p.out.topic, client.HighWatermark); err != nil {
 		return connectors.Transient(fmt.Errorf("find where to resume: %w", err))
+	}
+	if start, end, _ := extent(ctx, q.client, p.out.topic, client.HighWatermark); start > 0 && at == end { // a trim keeps the last cursor
+		s.Logger.Warn("the intake has lost the source's position, so the source starts afresh and can miss or repeat rows; raise the topic's retention", "source", q.node.Name, "topic", p.out.topic)
 	}
 	return q.node.Source.Intake.Receive(ctx, env, p)
 }

@@ -195,7 +195,7 @@ func (p *partition) findBoundary(ctx context.Context, at committed.OutboxProgres
 func (p *partition) trim(ctx context.Context, before int64) {
 	limited, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
-	if err := p.reader.client.DeleteRecords(limited, p.id, before); err != nil && ctx.Err() == nil {
+	if err := p.reader.client.Trim(limited, p.id, before); err != nil && ctx.Err() == nil {
 		p.box.set.Logger.Warn("could not delete delivered rows from an outbox; trying again with later ones", "sink", p.box.node.Name, "error", err)
 	}
 	p.mu.Lock()

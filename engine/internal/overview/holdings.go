@@ -25,7 +25,7 @@ type Holdings struct {
 	Topics []string
 	// Namesakes are topics with the name of an internal topic, for which nothing shows that they are the pipeline's.
 	Namesakes []string
-	// LateRows is the topic that keeps the pipeline's late rows, or "". The rows are the user's, so it is not among Topics.
+	// LateRows is the topic that keeps the pipeline's late rows, or "". The rows are the user's, so Topics has it only if it is empty.
 	LateRows string
 	// Hidden are topics that the pipeline has used, and that the caller may not see or that are gone.
 	Hidden []string
@@ -46,9 +46,17 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 	if err != nil {
 		return h, err
 	}
-	if late := o.name + topicname.LateSuffix; slices.ContainsFunc(listed, func(t *client.Topic) bool { return t.Name == late }) {
-		h.LateRows = late
+	find := func(suffix string) int {
+		return slices.IndexFunc(listed, func(t *client.Topic) bool { return t.Name == o.name+suffix })
 	}
+	if i := find(topicname.LateSuffix); i >= 0 {
+		if empty, _ := isEmpty(ctx, c, logrange.Partitions(listed[i].Name, len(listed[i].Partitions))); empty { // if in doubt, it stays
+			h.Topics = append(h.Topics, listed[i].Name)
+		} else {
+			h.LateRows = listed[i].Name
+		}
+	}
+	awaitsWorkers := find(topicname.ShardsSuffix) >= 0 && find(topicname.ExchangeSuffix) >= 0
 	listed = slices.DeleteFunc(listed, func(t *client.Topic) bool { return topicname.PipelineOf(t.Name) != o.name })
 	last, distributed, err := o.lastEpoch(ctx, c)
 	if err = cmp.Or(err, committed.CheckFormat(o.name, last.Format)); err != nil { // a newer format may have further topics
@@ -56,7 +64,7 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 	}
 	recorded := recordedTopics(o.name, last, distributed)
 	for _, t := range listed {
-		own, err := o.owns(ctx, c, t, last, recorded)
+		own, err := o.owns(ctx, c, t, last, recorded, awaitsWorkers)
 		switch {
 		case err != nil:
 			return h, err
@@ -137,14 +145,16 @@ func recordedTopics(pipeline string, last *committed.Record, distributed bool) (
 	return all
 }
 
-// owns reports whether a topic with an internal name is the pipeline's.
-func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, last *committed.Record, recorded []string) (bool, error) {
+// owns reports whether a topic with an internal name is the pipeline's. awaitsWorkers is set if both topics for
+// several workers exist, which a start creates before any record names them.
+func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, last *committed.Record, recorded []string, awaitsWorkers bool) (bool, error) {
 	suffix := strings.TrimPrefix(t.Name, o.name)
 	switch {
 	case slices.Contains(recorded, t.Name), slices.Contains(last.UnusedTopics, t.Name), slices.Contains(migrate.UnrecordedTopics(o.name, last), t.Name):
 		return true, nil
 	case suffix == topicname.StatusSuffix, suffix == topicname.ReplaysSuffix, suffix == topicname.ArrivalsSuffix:
 		return true, nil
+	case awaitsWorkers && (suffix == topicname.ShardsSuffix || suffix == topicname.ExchangeSuffix):
 	case last.Epoch > 0, strings.HasPrefix(suffix, topicname.Outbox), suffix == topicname.ShardsSuffix, suffix == topicname.ExchangeSuffix:
 		return false, nil
 	}

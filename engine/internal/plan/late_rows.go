@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/kafka/topicname"
 )
 
-// LateTopic returns the name of the topic that keeps the late rows which no sink reads. It exists only after such a row.
+// LateTopic returns the name of the topic that keeps the late rows which no sink reads.
 func (p *Plan) LateTopic() string { return p.Graph.Name + topicname.LateSuffix }
 
 // ReadsLate reports whether a node reads the late rows of an operator's input.
@@ -18,6 +18,18 @@ func (p *Plan) ReadsLate(n *dsl.Node, input int) bool {
 
 // KeepsLate reports whether a node can write late rows to the LateTopic.
 func KeepsLate(n *dsl.Node) bool { return Keyed(n) && n.Op.Timing != nil && n.OnLate == dsl.KeepLate }
+
+// HasLateTopic reports whether a run can write late rows to the LateTopic.
+func (p *Plan) HasLateTopic() bool {
+	for _, n := range p.Graph.Nodes {
+		for input := range n.LatePorts {
+			if KeepsLate(n) && n.LatePorts[input] != nil && !p.ReadsLate(n, input) {
+				return !p.TemporaryLog && !p.Temporary
+			}
+		}
+	}
+	return false
+}
 
 // SinksBehind returns the names of the sinks whose rows depend on an operator's results. For a backfill, they
 // are those of its pipeline.

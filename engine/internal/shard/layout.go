@@ -52,11 +52,16 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 		return nil, err
 	}
 	s.cuts.refused = time.Now()
+	s.warnOfOneWorker(err)
+	return nil, nil
+}
+
+// warnOfOneWorker logs why the pipeline cannot have several shards, unless that was the last reason too.
+func (s *Shard) warnOfOneWorker(err error) {
 	if err.Error() != s.cuts.refusal {
 		s.cuts.refusal = err.Error()
 		s.Logger.Warn("one worker runs the whole pipeline, because " + oneLine.Replace(s.cuts.refusal))
 	}
-	return nil, nil
 }
 
 // prepareDistributed makes sure that the shards of a layout can use their topics and transactional IDs.

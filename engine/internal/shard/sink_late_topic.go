@@ -23,29 +23,35 @@ type lateKeys struct {
 	keys   map[dataflow.LateKey]bool
 }
 
-// lateOpener returns dataflow.Env.OpenLateTopic. The topic is created for its first row, so that a pipeline without
-// late rows needs neither the topic nor rights on it.
+// ensureLateTopic creates the topic of late rows unless it exists, and checks the rights on it. Only a pipeline that has
+// been rewound reads it.
+func (s *Shard) ensureLateTopic(ctx context.Context, reads bool) error {
+	needs := s.Rights.needsOf([]plan.Topic{{Name: s.Plan.LateTopic(), Reads: reads, Writes: true, Own: true}})
+	if err := s.Client.EnsureTopics(ctx, committed.LateSpec(s.Plan)); err != nil {
+		return s.Rights.explain(ctx, needs, err)
+	}
+	have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
+	if err != nil {
+		return err
+	}
+	return needs.CheckTopics(have)
+}
+
+// lateOpener returns dataflow.Env.OpenLateTopic. The start has created the topic, but its rows are the user's, who may
+// have deleted it since.
 func (s *Shard) lateOpener() func(context.Context) (map[dataflow.LateKey]bool, error) {
 	_, inMemory := s.txn.Log.(*commit.MemoryLog)
 	rewind := s.Last.Rewinds.LastMovedBack()
-	needs := s.Rights.needsOf([]plan.Topic{{Name: s.Plan.LateTopic(), Reads: rewind > 0, Writes: true, Own: true}})
 	return func(ctx context.Context) (map[dataflow.LateKey]bool, error) {
 		if inMemory {
 			return nil, nil
 		}
 		s.writesLate.Store(true)
+		if err := s.ensureLateTopic(ctx, rewind > 0); err != nil || rewind == 0 {
+			return nil, err
+		}
 		topic, err := s.Client.DescribeTopic(ctx, s.Plan.LateTopic())
-		if errors.Is(err, client.ErrUnknownTopic) {
-			topic, err = nil, s.Client.EnsureTopics(ctx, committed.LateSpec(s.Plan))
-		}
 		if err != nil {
-			return nil, s.Rights.explain(ctx, needs, err)
-		}
-		have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
-		if err == nil {
-			err = needs.CheckTopics(have)
-		}
-		if err != nil || topic == nil || rewind == 0 {
 			return nil, err
 		}
 		return s.lateKeys.load(ctx, s.Client, topic, rewind)

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -51,7 +53,21 @@ func (s *Shard) CreateTopics(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.Log.EnsureTopics(ctx, s.createdTopics); err != nil {
+	starts := !s.createdTopics && s.group != nil // a command leaves the rest to the workers
+	var err error
+	if starts {
+		err = s.surveyAtStart(ctx)
+	}
+	if err == nil {
+		err = s.Log.EnsureTopics(ctx, s.createdTopics)
+	}
+	if err == nil && starts {
+		err = s.createLaterTopics(ctx)
+	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) && !is[*access.RightsMissing](err) {
+		err = fmt.Errorf("%w (`millrace lint --connect` prints the missing topics)", err)
+	}
+	if err != nil {
 		return err
 	}
 	s.createdTopics = true

@@ -20,8 +20,21 @@ type Rights struct {
 	last *committed.Epoch
 }
 
-func (r Rights) check(ctx context.Context, needs access.Needs) error {
+// onTopics returns the rights on the topics of needs. A topic that expires need not be trimmed, so DELETE counts as
+// granted there.
+func (r Rights) onTopics(ctx context.Context, needs access.Needs) (map[string]client.TopicRights, error) {
 	have, err := r.Client.TopicRights(ctx, needs.TopicNames()...)
+	for _, t := range needs.Topics {
+		if has := have[t.Name]; t.Trims && has.Allowed != 0 && has.Allowed&client.DeleteOperation == 0 && r.Client.TopicExpires(ctx, t.Name) {
+			has.Allowed |= client.DeleteOperation
+			have[t.Name] = has
+		}
+	}
+	return have, err
+}
+
+func (r Rights) check(ctx context.Context, needs access.Needs) error {
+	have, err := r.onTopics(ctx, needs)
 	if err != nil {
 		return err
 	}
@@ -35,6 +48,9 @@ func (r Rights) needs() access.Needs {
 	}
 	for _, topic := range r.last.Topics.Matched() {
 		topics = append(topics, plan.Topic{Name: topic, Reads: true})
+	}
+	if r.Plan.HasLateTopic() && r.last.Number.Load() == 0 { // see createLaterTopics
+		topics = append(topics, plan.Topic{Name: r.Plan.LateTopic(), Reads: true, Writes: true, Own: true})
 	}
 	if r.last.Layout.Distributed() {
 		topics = append(topics, r.Plan.DistributedTopics()...)
@@ -67,7 +83,7 @@ func (r Rights) needsOf(topics []plan.Topic) access.Needs {
 // explain adds the missing ACLs among needs to err, if err is an authorization error.
 func (r Rights) explain(ctx context.Context, needs access.Needs, err error) error {
 	if errors.Is(err, client.ErrNotAuthorized) && !is[*access.RightsMissing](err) {
-		have, _ := r.Client.TopicRights(ctx, needs.TopicNames()...) // if this fails, the explanation only omits the topics
+		have, _ := r.onTopics(ctx, needs) // if this fails, the explanation only omits the topics
 		return needs.Explain(err, have, true)
 	}
 	return err
@@ -80,7 +96,7 @@ func (r Rights) explainDenial(ctx context.Context, cause error, joined bool) err
 		return cause
 	}
 	needs := r.needs()
-	have, err := r.Client.TopicRights(ctx, needs.TopicNames()...)
+	have, err := r.onTopics(ctx, needs)
 	if err != nil {
 		r.Logger.Warn("cannot determine which ACLs are missing", "error", err)
 	}

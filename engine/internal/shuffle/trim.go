@@ -16,7 +16,7 @@ func Trim(ctx context.Context, c *client.Client, topic string, shard int, read O
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
 	for parity, offset := range read {
-		err = errors.Join(err, c.DeleteRecords(ctx, client.TopicPartition{Topic: topic, Partition: Partition(shard, uint64(parity))}, offset))
+		err = errors.Join(err, c.Trim(ctx, client.TopicPartition{Topic: topic, Partition: Partition(shard, uint64(parity))}, offset))
 	}
 	return err
 }

@@ -49,13 +49,18 @@ func NewTopic(pipeline string) *Topic {
 // Name returns the topic's name.
 func (t *Topic) Name() string { return t.at.Topic }
 
-// Create creates the topic unless it exists. Compaction skips the active segment, and every reader begins at the start,
+// Spec returns the topic's settings. Compaction skips the active segment, and every reader begins at the start,
 // so segments are small. Managed services that refuse such a small segment.bytes accept segment.ms.
-func (t *Topic) Create(ctx context.Context, c *client.Client) error {
-	return t.explain("create", c.EnsureTopics(ctx, client.TopicSpec{
+func (t *Topic) Spec() client.TopicSpec {
+	return client.TopicSpec{
 		Name: t.Name(), Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"},
 		Tuning: map[string]string{"segment.bytes": "1048576", "segment.ms": "14400000", "delete.retention.ms": "3600000"},
-	}))
+	}
+}
+
+// Create creates the topic unless it exists.
+func (t *Topic) Create(ctx context.Context, c *client.Client) error {
+	return t.explain("create", c.EnsureTopics(ctx, t.Spec()))
 }
 
 // Board returns a copy of what has been read so far.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,7 @@ type Client struct {
 
 	warnedAt atomic.Pointer[time.Time] // of ErrUnreadable
 	millrace atomic.Pointer[bool]      // the answer of IsMillrace
+	closest  sync.Map                  // the accepted value for each rejected key=value; see closestValue
 }
 
 // New returns a client of a cluster.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,16 +20,16 @@ const createTimeoutMs = 15_000
 // TopicSpec is a topic that must exist.
 type TopicSpec struct {
 	Name              string
-	Partitions        int32 // 0: the broker's default, and an existing topic may have any number
+	Partitions        int32 // 0: the broker's default; an existing topic may have more
 	ReplicationFactor int16 // 0: the broker's default
 	Configs           map[string]string
-	// Tuning holds optional configs. EnsureTopics omits those that the cluster rejects,
-	// as managed services do for configs that they control.
+	// Tuning holds optional configs. Managed services control or cap some, and EnsureTopics
+	// then uses the closest values that the cluster accepts; see FitTopic.
 	Tuning map[string]string
 }
 
-// EnsureTopics creates the topics that are missing, checks the partition count
-// of those that exist (their configuration is left alone), and returns once
+// EnsureTopics creates the topics that are missing, checks that those that
+// exist have enough partitions (their configuration is left alone), and returns once
 // every partition has a leader and every broker knows the topics.
 func (c *Client) EnsureTopics(ctx context.Context, specs ...TopicSpec) error {
 	names := make([]string, len(specs))
@@ -81,7 +80,7 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 	for b := (backoff{}); ; {
 		t, err := c.DescribeTopic(ctx, spec.Name)
 		switch {
-		case err == nil && spec.Partitions > 0 && int(spec.Partitions) != len(t.Partitions):
+		case err == nil && len(t.Partitions) < int(spec.Partitions):
 			return fmt.Errorf("topic %s has %d partitions, but %d are needed; delete it, or change what needs it", spec.Name, len(t.Partitions), spec.Partitions)
 		case err == nil && t.hasLeaders():
 			c.meta.put(t)
@@ -104,35 +103,6 @@ func (c *Client) ensureTopic(ctx context.Context, spec TopicSpec) error {
 	}
 }
 
-// createTuned creates a topic with as much of its Tuning as the cluster accepts.
-func (c *Client) createTuned(ctx context.Context, spec TopicSpec) error {
-	err := c.CreateTopics(ctx, spec)
-	if len(spec.Tuning) == 0 || !rejectsConfig(err) {
-		return err
-	}
-	wanted := spec.Tuning
-	spec.Tuning = map[string]string{}
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		spec.Tuning[name] = wanted[name]
-		if err := c.createTopics(ctx, true, spec); rejectsConfig(err) {
-			c.logger.Info("the cluster rejected an optional topic config; creating the topic without it", "topic", spec.Name, "config", name, "error", err)
-			delete(spec.Tuning, name)
-		}
-	}
-	if err = c.CreateTopics(ctx, spec); len(spec.Tuning) > 0 && rejectsConfig(err) {
-		c.logger.Info("the cluster rejected configs that it had validated; creating the topic without them", "topic", spec.Name, "settings", spec.Tuning, "error", err)
-		spec.Tuning = nil
-		err = c.CreateTopics(ctx, spec)
-	}
-	return err
-}
-
-// rejectsConfig reports whether topic creation failed because of a config.
-func rejectsConfig(err error) bool {
-	e, ok := errors.AsType[*BrokerError](err)
-	return ok && (e.Code == kerr.InvalidConfig.Code || e.Code == kerr.PolicyViolation.Code)
-}
-
 // hasLeaders reports whether every partition has a leader.
 func (t *Topic) hasLeaders() bool {
 	return len(t.Partitions) > 0 && !slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Leader < 0 })
@@ -141,10 +111,11 @@ func (t *Topic) hasLeaders() bool {
 // CreateTopics creates topics in one request. It returns the first failure, such as
 // ErrTopicExists; the other topics may have been created.
 func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) error {
-	return c.createTopics(ctx, false, specs...)
+	_, err := c.createTopics(ctx, false, specs...)
+	return err
 }
 
-func (c *Client) createTopics(ctx context.Context, validateOnly bool, specs ...TopicSpec) error {
+func (c *Client) createTopics(ctx context.Context, validateOnly bool, specs ...TopicSpec) ([]kmsg.CreateTopicsResponseTopic, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = createTimeoutMs, validateOnly
 	for _, spec := range specs {
@@ -152,17 +123,17 @@ func (c *Client) createTopics(ctx context.Context, validateOnly bool, specs ...T
 	}
 	resp, err := req.RequestWith(ctx, c.cluster)
 	if err != nil {
-		return fmt.Errorf("create topics: %w", err)
+		return nil, fmt.Errorf("create topics: %w", err)
 	}
 	for _, t := range resp.Topics {
 		if t.ErrorCode == kerr.TopicAlreadyExists.Code {
-			return fmt.Errorf("create topic %s: %w", t.Topic, ErrTopicExists)
+			return nil, fmt.Errorf("create topic %s: %w", t.Topic, ErrTopicExists)
 		}
 		if err := brokerError(t.ErrorCode, t.ErrorMessage, "create topic %s", t.Topic); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return resp.Topics, nil
 }
 
 func (s TopicSpec) wire() kmsg.CreateTopicsRequestTopic {
@@ -256,6 +227,12 @@ func (c *Client) TopicConfigs(ctx context.Context, name string) (map[string]stri
 		}
 	}
 	return configs, nil
+}
+
+// TopicExpires reports whether retention is known to delete a topic's records.
+func (c *Client) TopicExpires(ctx context.Context, name string) bool {
+	configs, _ := c.TopicConfigs(ctx, name)
+	return Expires(configs)
 }
 
 // Expires reports whether retention deletes the records of a topic with these TopicConfigs.

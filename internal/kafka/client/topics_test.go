@@ -3,8 +3,10 @@ package client
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -99,6 +101,28 @@ func TestClusterID(t *testing.T) {
 			t.Fatalf("the id is %q, %v", id, err)
 		}
 	})
+}
+
+// A refused retention of -1 became the default of a week, although the policy allowed a month.
+func TestRefusedTuningGetsTheClosestValue(t *testing.T) {
+	fake, cluster := fakeKafka(t)
+	allowed := map[string][2]int64{"retention.ms": {0, 2592000000}, "max.message.bytes": {0, 8388608}, "segment.ms": {14400000, 1 << 62}, "retention.bytes": {0, 1 << 30}}
+	fake.ControlKey(int16(kmsg.CreateTopics), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		req := r.(*kmsg.CreateTopicsRequest)
+		resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+		resp.Topics = []kmsg.CreateTopicsResponseTopic{{Topic: req.Topics[0].Topic, ErrorCode: kerr.PolicyViolation.Code}}
+		return resp, nil, slices.ContainsFunc(req.Topics[0].Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
+			n, _ := strconv.ParseInt(*c.Value, 10, 64)
+			return n < allowed[c.Name][0] || n > allowed[c.Name][1]
+		})
+	})
+	spec := TopicSpec{Name: "t", Tuning: map[string]string{"retention.ms": "-1", "retention.bytes": "-1", "max.message.bytes": "33554432", "segment.ms": "3600000"}}
+	want := map[string]string{"retention.ms": "2592000000", "max.message.bytes": "8388608", "segment.ms": "14400000"} // retention.bytes has no limit by default
+	fit, err := newTestClient(cluster).FitTopic(testwait.Context(t), spec)
+	if err != nil || !maps.Equal(fit.Spec.Tuning, want) || !slices.Equal(fit.Expiry, []string{"retention.ms=2592000000"}) {
+		t.Errorf("the fit is %+v, %v", fit, err)
+	}
 }
 
 // TestRefusedTuning: managed clusters refuse settings that they decide themselves, and

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,4 +37,14 @@ func (c *Client) DeleteRecords(ctx context.Context, tp TopicPartition, before in
 		return fmt.Errorf("delete records: %w", err)
 	}
 	return nil
+}
+
+// Trim is DeleteRecords for records that only take space. A client without the right to delete them leaves them to the
+// topic's retention, and fails only if the topic has none.
+func (c *Client) Trim(ctx context.Context, tp TopicPartition, before int64) error {
+	err := c.DeleteRecords(ctx, tp, before)
+	if errors.Is(err, ErrNotAuthorized) && c.TopicExpires(ctx, tp.Topic) {
+		return nil
+	}
+	return err
 }

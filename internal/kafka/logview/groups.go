@@ -90,7 +90,7 @@ func (v *View) Groups(ctx context.Context, topic string) []GroupLag {
 // IsPipeline reports whether a group holds the positions of the pipeline of the same name.
 func (v *View) IsPipeline(group string) bool {
 	t := v.topics[group+topicname.SplitsSuffix]
-	return t != nil && len(t.Partitions) == 1
+	return t != nil && (len(t.Partitions) == 1 || v.topics[group+topicname.StatusSuffix] != nil)
 }
 
 func (v *View) hidden(group, topic string) bool {

@@ -18,6 +18,10 @@ const MaxBatchBytes = 32 << 20
 
 const maxBytesKey = "max.message.bytes"
 
+// tombstonesMs is delete.retention.ms of a table's topic. A consumer that pauses for longer misses deletes. After a week,
+// Kafka's default offsets.retention.minutes makes it start over anyway. A longer time would keep more transaction markers.
+const tombstonesMs = "604800000"
+
 // Use is what a pipeline does with a topic.
 type Use struct {
 	Table, Writes bool
@@ -41,6 +45,7 @@ func Spec(ctx context.Context, c *client.Client, name string, use Use) (client.T
 		maps.Copy(spec.Tuning, TableConfigs())
 	case use.Table: // a source may need the table's history
 		spec.Tuning["cleanup.policy"] = "compact"
+		spec.Tuning["delete.retention.ms"] = tombstonesMs
 	case use.Forwards != nil:
 		err = fitInputs(ctx, c, &spec, use.Forwards)
 	}
@@ -50,10 +55,17 @@ func Spec(ctx context.Context, c *client.Client, name string, use Use) (client.T
 // TableConfigs returns the settings that a topic needs for a table's sink.
 //
 // Compaction skips the active segment, which by default stays open for a week, so a
-// query would read a week of outdated rows. A day of transaction markers counts as clean, and at the default ratio would
-// put off compaction for hours. delete.retention.ms stays, since a consumer that pauses for longer misses deletes.
+// query would read a week of outdated rows. Transaction markers stay as long as tombstones and count as clean, so at the
+// default ratio they would put off compaction for days.
 func TableConfigs() map[string]string {
-	return map[string]string{"cleanup.policy": "compact", "segment.ms": "3600000", "min.cleanable.dirty.ratio": "0.2"}
+	return map[string]string{"cleanup.policy": "compact", "segment.ms": "3600000", "min.cleanable.dirty.ratio": "0.1", "delete.retention.ms": tombstonesMs}
+}
+
+// StatesSpec returns how to create the topic with the states of a database's copies.
+func StatesSpec(name string) client.TopicSpec {
+	tuning := TableConfigs()
+	delete(tuning, "cleanup.policy") // a cluster may refuse the tuning, but states must never expire
+	return client.TopicSpec{Name: name, Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"}, Tuning: tuning}
 }
 
 func keepForEver(configs map[string]string) {

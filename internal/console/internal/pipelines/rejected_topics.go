@@ -63,7 +63,7 @@ func (s *Resource) readKept(ctx context.Context, r *api.Request) (all Rejected, 
 			all.Rows = append(all.Rows, rows...)
 		case errors.Is(err, client.ErrNotAuthorized):
 			all.Missing = append(all.Missing, fmt.Sprintf("%s may not read every topic that can keep such rows", r.Principal))
-		case !errors.Is(err, client.ErrUnknownTopic): // the topic of late rows is created for its first row
+		case !errors.Is(err, client.ErrUnknownTopic): // not every pipeline has a topic of late rows
 			all.Missing = append(all.Missing, fmt.Sprintf("topic %s could not be read: %v", topic, err))
 		}
 	}
