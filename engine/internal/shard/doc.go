@@ -18,7 +18,7 @@
 // # Files
 //
 //	shard*.go       the Shard, how it builds an execution, its right to commit, and the request to stop
-//	takeover*.go    the stages of a take-over: ACLs, fencing, loading the last epoch, the connectors' leadership
+//	takeover*.go    the stages of a take-over: ACLs, topics, fencing, loading the last epoch, the connectors' leadership
 //	epoch*.go       the coordinator's loop, when an epoch ends, fetch rounds, rests, steps, pauses, and the end-of-input flush
 //	commit*.go      whether an epoch commits, what takes part in the commit, and rewind points
 //	source_*.go     splits that are new, have ended or are gone

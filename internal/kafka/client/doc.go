@@ -26,7 +26,7 @@
 //	records that brokers refuse  topicrules.go, refusedrecords.go
 //	transactions                 txn.go, txnrequests.go
 //	groups                       group.go, generation.go, assignor.go, groupoffsets.go, describegroup.go
-//	topics and their offsets     topics.go, offsets.go, findtime.go, trim.go, rights.go
+//	topics and their offsets     topics*.go, offsets.go, findtime.go, trim.go, rights.go
 //
 // The accumulator collects a producer's records into one open batch for each partition. A spare is an extra connection
 // for requests that a broker may hold for long. The watchdog frees requests from a broker that has vanished without
