@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/arrivals"
@@ -49,7 +51,7 @@ func (l *Log) recordLife(ctx context.Context, source *dsl.Node) (life time.Durat
 		return source.Source.Intake.Keep, true, nil
 	}
 	configs, err := l.client.TopicConfigs(ctx, connector.LogTopic(source.Source))
-	if errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrUnknownTopic) {
+	if errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return 0, false, nil
 	} else if err != nil || !client.Expires(configs) {
 		return 0, false, err

@@ -7,8 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -48,27 +46,24 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 
 // CreateTopics creates the missing topics, and opens the state directory. The stable names must be known.
 func (s *Shard) CreateTopics(ctx context.Context) error {
+	starts := !s.createdTopics && s.group != nil // a command leaves the rest to the workers
+	if starts {
+		if err := s.surveyAtStart(ctx); err != nil {
+			return err
+		}
+	}
 	if len(s.Plan.Outboxes())+len(s.Plan.Intakes()) > 0 {
 		if err := s.Rights.check(ctx, s.Rights.needs()); err != nil {
 			return err
 		}
 	}
-	starts := !s.createdTopics && s.group != nil // a command leaves the rest to the workers
-	var err error
-	if starts {
-		err = s.surveyAtStart(ctx)
-	}
-	if err == nil {
-		err = s.Log.EnsureTopics(ctx, s.createdTopics)
-	}
-	if err == nil && starts {
-		err = s.createLaterTopics(ctx)
-	}
-	if errors.Is(err, kerr.TopicAuthorizationFailed) && !is[*access.RightsMissing](err) {
-		err = fmt.Errorf("%w (`millrace lint --connect` prints the missing topics)", err)
-	}
-	if err != nil {
+	if err := s.Log.EnsureTopics(ctx, s.createdTopics); err != nil {
 		return err
+	}
+	if starts {
+		if err := s.createLaterTopics(ctx); err != nil {
+			return err
+		}
 	}
 	s.createdTopics = true
 	return s.State.Attach(ctx)

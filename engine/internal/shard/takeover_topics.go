@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -71,8 +71,8 @@ func (s *Shard) surveyTopics(ctx context.Context, specs []client.TopicSpec) (fou
 		default:
 			continue
 		}
-		if retriable(err) || ctx.Err() != nil {
-			return found, errors.Join(err, ctx.Err())
+		if mayPass(ctx, err) {
+			return found, err
 		}
 		if fit.Expiry != nil {
 			expiring = append(expiring, fmt.Sprintf("%s (%s)", spec.Name, strings.Join(fit.Expiry, " ")))
@@ -94,6 +94,11 @@ func (s *Shard) surveyTopics(ctx context.Context, specs []client.TopicSpec) (fou
 			"add replicas to existing topics, and raise the brokers' default.replication.factor", brokers, strings.Join(single, ", ")))
 	}
 	return found, nil
+}
+
+// mayPass reports whether an error says nothing about the set-up, so that another attempt can succeed.
+func mayPass(ctx context.Context, err error) bool {
+	return err != nil && (retriable(err) && !errors.Is(err, client.ErrNotAuthorized) || ctx.Err() != nil)
 }
 
 // isTrimmed reports whether a topic is an outbox, an intake or the exchange topic.
@@ -184,22 +189,28 @@ func (s *Shard) surveyAtStart(ctx context.Context) error {
 	for _, text := range found.Warnings {
 		s.Logger.Warn(text)
 	}
+	var denied []string
 	for _, m := range found.Missing {
-		if m.Refusal != nil && strings.HasPrefix(m.Name, s.Plan.OutboxTopic("")) {
-			return m.Refusal
+		if errors.Is(m.Refusal, client.ErrNotAuthorized) && !m.Family {
+			denied = append(denied, m.Name)
+		}
+		if strings.HasPrefix(m.Name, s.Plan.OutboxTopic("")) {
+			err = cmp.Or(err, m.Refusal)
 		}
 	}
-	return nil
+	if denied != nil {
+		s.Logger.Warn("this user may not create " + strings.Join(denied, ", ") + "; `millrace lint --connect` prints their settings")
+	}
+	return err
 }
 
 // createLaterTopics creates the topics for late rows and for further workers, and checks their ACLs. Only a new pipeline
 // is refused without the first, since one that has run may never have a late row.
 func (s *Shard) createLaterTopics(ctx context.Context) error {
-	transient := func(err error) bool { return retriable(err) && !is[*access.RightsMissing](err) || ctx.Err() != nil }
 	if s.Plan.HasLateTopic() {
 		switch err := s.ensureLateTopic(ctx, true); {
 		case err == nil:
-		case transient(err) || s.Last.Number.Load() == 0:
+		case mayPass(ctx, err) || s.Last.Number.Load() == 0:
 			return fmt.Errorf("keep late rows in topic %s: %w", s.Plan.LateTopic(), err)
 		default:
 			s.Logger.Warn("a late row would stop the pipeline, because " + oneLine.Replace(err.Error()))
@@ -216,7 +227,7 @@ func (s *Shard) createLaterTopics(ctx context.Context) error {
 	if err == nil && s.Rights.deniesID(ctx, needs.ShardIDs[0]) {
 		err = needs.Explain(kerr.TransactionalIDAuthorizationFailed, nil, true)
 	}
-	if err = s.Rights.explain(ctx, needs, err); err == nil || transient(err) {
+	if err = s.Rights.explain(ctx, needs, err); err == nil || mayPass(ctx, err) {
 		return err
 	}
 	s.warnOfOneWorker(err)
