@@ -129,7 +129,7 @@ func aclsOfTheGuide(t *testing.T, k *kafka.Cluster) {
 	a := startPipeline(t, shared, append(slices.Clip(login), "--worker", "a", "--rebuild-state", "all")...)
 	awaitTotal(`{"sum":15,"n":4}`)
 	b := startPipeline(t, shared, append(slices.Clip(login), "--worker", "b")...)
-	testwait.Until(t, "two shards", func() bool { return strings.Contains(as("topic", "list"), "guide.exchange") })
+	testwait.Until(t, "two shards", func() bool { return strings.Contains(as("pipeline", "status", "guide"), "in 2 shards") })
 	send("16", "32")
 	awaitTotal(`{"sum":63,"n":6}`)
 	stop(a, b)
