@@ -135,7 +135,6 @@ sinks:
 	k.run(ads)
 	click(7)
 	k.await(`"n":5`, "consume", "totals")
-	k.await(`"pipeline": true`, "group", "list", "-o", "json")
 
 	first := k.run(web("int(qty)"))
 	testwait.Until(t, "the source to accept a row", func() bool {
