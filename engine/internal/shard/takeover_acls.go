@@ -49,7 +49,7 @@ func (r Rights) needs() access.Needs {
 	for _, topic := range r.last.Topics.Matched() {
 		topics = append(topics, plan.Topic{Name: topic, Reads: true})
 	}
-	if r.Plan.HasLateTopic() && r.last.Number.Load() == 0 { // see createLaterTopics
+	if r.Plan.HasLateTopic() && r.last.FoundNone() { // see createLaterTopics
 		topics = append(topics, plan.Topic{Name: r.Plan.LateTopic(), Reads: true, Writes: true, Own: true})
 	}
 	if r.last.Layout.Distributed() {

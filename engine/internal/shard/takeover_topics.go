@@ -210,7 +210,7 @@ func (s *Shard) createLaterTopics(ctx context.Context) error {
 	if s.Plan.HasLateTopic() {
 		switch err := s.ensureLateTopic(ctx, true); {
 		case err == nil:
-		case mayPass(ctx, err) || s.Last.Number.Load() == 0:
+		case mayPass(ctx, err) || s.Last.FoundNone():
 			return fmt.Errorf("keep late rows in topic %s: %w", s.Plan.LateTopic(), err)
 		default:
 			s.Logger.Warn("a late row would stop the pipeline, because " + oneLine.Replace(err.Error()))
