@@ -39,7 +39,7 @@ type Env struct {
 	NewWriter func(context.Context) Writer
 	// NewSinkWriter is NewWriter for the records of a sink.
 	NewSinkWriter func(ctx context.Context, sink *dsl.Node) Writer
-	// OpenLateTopic creates the topic of late rows if necessary. After a rewind it returns the keys that the topic has.
+	// OpenLateTopic makes sure that the topic of late rows can be written. After a rewind it returns the keys that the topic has.
 	OpenLateTopic func(context.Context) (map[LateKey]bool, error)
 
 	Connector func(*dsl.Node) connectors.Env
