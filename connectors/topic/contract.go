@@ -48,6 +48,9 @@ var (
 	_ connector.SkippingSource      = (*source)(nil)
 	_ connector.WatermarkSource     = (*source)(nil)
 
+	_ connector.Marker      = (*tableSource)(nil)
+	_ connector.SweptSource = (*tableSource)(nil)
+
 	_ connector.LookaheadReader  = splitReader{}
 	_ connector.ForwardingReader = splitReader{}
 	_ connector.WatermarkReader  = splitReader{}

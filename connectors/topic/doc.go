@@ -21,6 +21,7 @@
 //   - Decoding records and their metadata: decoding.go, record.go, tombstones.go.
 //   - How far a reader is behind: lag.go, asof.go.
 //   - Reading records again: replay.go, redecode.go, finder.go.
+//   - Tables whose reader may have missed a tombstone: sweep.go.
 //   - Sources that are read through an intake: intake.go.
 //   - The sink: sink.go, chunk.go, topicconfig.go.
 //   - Keys: key.go, keyformat.go, plainkeys.go.
@@ -33,7 +34,8 @@
 //
 // A part is an item of a record's metadata that a pipeline can read. An intake is a topic to which another source
 // appends what it receives. A family is the topics whose names begin with one prefix. A finder fetches the record of a
-// failed row again. A sweep reads a copy's topic to find the keys that a snapshot lacks.
+// failed row again. A sweep reads a topic's keys to find those that must be deleted: from a copy's topic, or from a
+// source's table.
 //
 // # Tests
 //

@@ -49,6 +49,8 @@ type reader struct {
 	until       int64 // end offset; math.MaxInt64 if unbounded
 	stopAfterMs int64 // see Range.StopAfter
 	finished    bool  // see finish
+	// inspect, if set, sees each fetch before it is decoded. If it returns true, the batch ends before that fetch.
+	inspect func(*client.Fetched) (endsBatch bool)
 
 	fetched    *client.Fetched   // being decoded; nil between fetches
 	spent      []*client.Fetched // those that the last Read has finished; see Recall
@@ -118,6 +120,7 @@ func (r *reader) fill(ctx context.Context) error {
 			if got == nil || err != nil {
 				return err
 			}
+			endsBatch := r.inspect != nil && r.inspect(got)
 			if !r.begun {
 				r.begun, r.backlog = true, got.LastStable
 			}
@@ -125,6 +128,9 @@ func (r *reader) fill(ctx context.Context) error {
 			r.ends.add(got.HighWatermark, got.Received)
 			r.dropOutdated(got)
 			r.beginFetch(got)
+			if endsBatch {
+				return nil
+			}
 		}
 		n, err := r.decodeFetch(ctx, targetBytes-r.out.Bytes)
 		r.out.Bytes += n

@@ -145,6 +145,9 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			if s.within, _ = connectors.Service[Range](env); bounded && s.within.Until != nil {
 				s.ends.Store(&s.within.Until)
 			}
+			if in.Table && d.undeletable == nil {
+				return &tableSource{source: s, key: in.Key, config: &topicConfig{client: s.client}}, nil
+			}
 			return s, nil
 		},
 	}

@@ -12,13 +12,14 @@ import (
 	"github.com/millrace/millrace/internal/kafka/client"
 )
 
-// topicConfig caches a topic's configuration for all tasks of a sink. A nil topicConfig is that of a topic which keeps all records.
+// topicConfig caches a topic's configuration for all tasks of a sink or a source. A nil topicConfig is that of a topic which keeps all records.
 type topicConfig struct {
 	client *client.Client
 
 	mu        sync.Mutex    // guards the fields below
 	keep      time.Duration // retention.ms; 0 if unlimited or unknown
 	compacted bool
+	deletes   *time.Duration // delete.retention.ms; nil if unknown
 	refreshed time.Time
 }
 
@@ -51,6 +52,21 @@ func (c *topicConfig) isCompacted(topic string, now time.Time) bool {
 	return c.compacted
 }
 
+// unknownTombstoneRetention stands for a delete.retention.ms that the user may not see. It is far below the default
+// of a day, since too low a value only costs a sweep.
+const unknownTombstoneRetention = 10 * time.Minute
+
+// tombstoneRetention returns delete.retention.ms.
+func (c *topicConfig) tombstoneRetention(topic string, now time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refresh(topic, now)
+	if c.deletes == nil {
+		return unknownTombstoneRetention
+	}
+	return *c.deletes
+}
+
 // refresh fetches the values if they are old; c.mu is held. An error, such as a denial, keeps the old values.
 func (c *topicConfig) refresh(topic string, now time.Time) {
 	if now.Sub(c.refreshed) < configAge {
@@ -62,6 +78,9 @@ func (c *topicConfig) refresh(topic string, now time.Time) {
 	configs, err := c.client.TopicConfigs(ctx, topic)
 	if err != nil {
 		return
+	}
+	if ms, err := strconv.ParseInt(configs["delete.retention.ms"], 10, 64); err == nil {
+		c.deletes = new(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
 	}
 	policy := configs["cleanup.policy"]
 	c.keep, c.compacted = 0, strings.Contains(policy, "compact")

@@ -2,6 +2,8 @@
 //
 // The source begins a Step, sends the rows as they are now, and ends the Step. Whoever holds the table deletes the old
 // rows at one of the two points. To do so at the end changes only the rows that differ, and never shows a gap.
+//
+// The source of a compacted topic sends no row again. It asks for a [Sweep].
 package reread
 
 import (
@@ -20,6 +22,8 @@ type Step struct {
 	// Before is the offset of the first new row.
 	Before int64
 	Span   Span
+	// Sweep, if set, takes the place of Begins, Ends and Span. Before is then the offset of the next row.
+	Sweep *Sweep `json:",omitempty"`
 }
 
 // Span is the rows that meet all bounds of any of its elements. The nil Span has all rows.
@@ -57,13 +61,15 @@ func (s Span) Filter(key []columnar.Column) (func(key []byte) bool, error) {
 		}
 	}
 	return func(key []byte) bool {
-		excludes := func(b Bound) bool {
-			i := places[b.Column]
-			rest := key[columnar.KeyLen(key, kinds[:i]):]
-			return !b.has(rest[:columnar.KeyLen(rest, kinds[i:i+1])])
-		}
+		excludes := func(b Bound) bool { return !b.has(valueIn(key, kinds, places[b.Column])) }
 		return slices.ContainsFunc(s, func(all []Bound) bool { return !slices.ContainsFunc(all, excludes) })
 	}, nil
+}
+
+// valueIn returns the i-th value of an encoded key.
+func valueIn(key []byte, kinds []columnar.Kind, i int) []byte {
+	rest := key[columnar.KeyLen(key, kinds[:i]):]
+	return rest[:columnar.KeyLen(rest, kinds[i:i+1])]
 }
 
 func (b Bound) has(value []byte) bool {

@@ -125,8 +125,10 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 	}
 	ex.build.time.track(ex.splits)
 	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.build.time.sources)
+	scans := ex.build.newKeyScans()
 	for _, f := range p.Stages {
 		for _, t := range ex.build.stages[f.Head].tasks {
+			t.sweeps = sweeps{scans: scans, done: map[int32]uint64{}}
 			if err := ex.build.keyedTask(t, f); err != nil {
 				return err
 			}

@@ -341,7 +341,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 		s.Silence()
 	}
 	if v, ok := t.op.(operator.VersionEmitter); ok && b.env.Plan.EmitsVersions(f) {
-		v.EmitVersions()
+		v.EmitVersions(t.out)
 	} else if ok {
 		t.chain.versions = v
 	}

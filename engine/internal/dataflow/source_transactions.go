@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/contract/operator"
+	"github.com/millrace/millrace/internal/reread"
 )
 
 // This file handles what the changes of a database need: whole transactions, TRUNCATE, and tables that are read again.
@@ -79,31 +80,52 @@ func (s *splitTask) beginTruncation(rd *connectors.Read) error {
 	return s.chain.truncate(s.node, s.truncation)
 }
 
-// truncate takes the next step of the task's truncation.
-func (t *task) truncate() error {
+// addTruncation queues a truncation. The partitions of a topic can ask for sweeps at the same time. Any other request
+// replaces the one that waits, and so does a sweep that a shard asks for again.
+func (s *steps) addTruncation(t *exchange.Truncation) {
+	sweepID := func(t *exchange.Truncation) uint64 {
+		if t.Step == nil || t.Step.Sweep == nil {
+			return 0
+		}
+		return t.Step.Sweep.ID
+	}
+	if i := slices.IndexFunc(s.truncations, func(o *exchange.Truncation) bool { return sweepID(o) == sweepID(t) }); i >= 0 {
+		s.truncations[i] = t
+	} else {
+		s.truncations = append(s.truncations, t)
+	}
+}
+
+// truncate takes the next step of the task's first truncation.
+func (t *task) truncate() (err error) {
 	s := &t.steps
-	at, step := s.truncation.TimeFor(t.node), s.truncation.Step
-	var call func() error
+	at, step := s.truncations[0].TimeFor(t.node), s.truncations[0].Step
 	truncater, truncates := t.op.(operator.Truncater)
 	holder, rereads := t.op.(operator.Rereader)
+	apply := func(step *reread.Step) error {
+		return t.try(timeCall{kind: truncateCall}, func() error {
+			if step == nil {
+				return truncater.Truncate(at)
+			}
+			return holder.Reread(at, step, t.inSource)
+		})
+	}
 	switch {
-	case step == nil && truncates:
-		call = func() error { return truncater.Truncate(at) }
-	case step != nil && rereads:
-		call = func() error { return holder.Reread(at, step, t.inSource) }
-	case step != nil:
-		return fmt.Errorf("operator %s: its table is read again after a migration, which the operator type %s cannot follow; run with --rebuild-state and the name of the table's source", t.node.Name, t.node.Verb)
-	default:
+	case step == nil && !truncates:
 		return fmt.Errorf("operator %s: its table was truncated, but the operator type %s does not implement operator.Truncater", t.node.Name, t.node.Verb)
+	case step != nil && !rereads:
+		return fmt.Errorf("operator %s: its table is read again after a migration, which the operator type %s cannot follow; run with --rebuild-state and the name of the table's source", t.node.Name, t.node.Verb)
+	case step != nil && step.Sweep != nil:
+		err = t.sweep(step, apply)
+	case !s.emptied || !reflect.DeepEqual(step, s.lastStep): // shards ask until all have finished, so starting over would never end
+		err = apply(step)
 	}
-	if !s.emptied || !reflect.DeepEqual(step, s.lastStep) { // shards ask until all have finished, so starting over would never end
-		if err := t.try(timeCall{kind: truncateCall}, call); err != nil || s.spent {
-			return err
-		}
+	if err != nil || s.spent {
+		return err
 	}
-	s.truncation.Finish()
-	s.truncation, s.emptied = nil, true
-	s.lastStep = step
+	s.truncations[0].Finish()
+	s.truncations = slices.Delete(s.truncations, 0, 1)
+	s.emptied, s.lastStep = true, step
 	return nil
 }
 

@@ -88,6 +88,7 @@ type task struct {
 	lateChanges lateChanges
 	load        loadProgress
 	ownTable    *ownTable
+	sweeps      sweeps
 }
 
 // run handles the messages of the task's inbox until ctx ends.
@@ -156,7 +157,7 @@ func (t *task) handle(sender int, m exchange.Message) error {
 	case exchange.EndedKind:
 		t.ended = append(t.ended, sender)
 	case exchange.TruncateKind:
-		t.steps.truncation = m.Truncation
+		t.steps.addTruncation(m.Truncation)
 		return t.catchUp()
 	case exchange.CompleteKind:
 		if merger, ok := t.op.(operator.Merger); ok && m.KeepsMissing {

@@ -39,9 +39,9 @@ type steps struct {
 	watermark int64 // the time of the last advance that has finished
 	given     int64 // the time of the last call of the operator's Watermark
 
-	truncation *exchange.Truncation // asked for and not finished
-	emptied    bool                 // no change has arrived since the last truncation finished
-	lastStep   *reread.Step         // the Step of the last truncation
+	truncations []*exchange.Truncation // asked for and not finished
+	emptied     bool                   // no change has arrived since the last truncation finished
+	lastStep    *reread.Step           // the Step of the last truncation
 
 	repeat     timeCall // the call that the operator has not finished
 	unfinished bool     // the task has steps left, and holds the pause
@@ -94,7 +94,7 @@ func (t *task) nextCall() timeCall {
 	switch w := t.dueWatermark(); {
 	case t.steps.repeat.kind != noCall:
 		return t.steps.repeat
-	case t.steps.truncation != nil:
+	case len(t.steps.truncations) > 0:
 		return timeCall{kind: truncateCall}
 	case t.tables != nil && min(t.tables.min, t.tablesLimit) > t.steps.tables:
 		return timeCall{tablesCall, min(t.tables.min, t.tablesLimit)}

@@ -43,11 +43,14 @@ func (f *Fetched) split(data []byte, aborted *abortedFilter) error {
 		if h.LastOffset() < f.From {
 			continue
 		}
-		f.Next = max(f.Next, h.LastOffset()+1)
 		drop, err := aborted.drops(h, batch)
 		if err != nil {
 			return err
 		}
+		if h.BaseOffset > f.Next || !drop && !h.Control() && h.Count <= h.LastOffsetDelta {
+			f.HasHoles = true
+		}
+		f.Next = max(f.Next, h.LastOffset()+1)
 		if !drop && !h.Control() && h.Count > 0 {
 			f.Batches = append(f.Batches, batch)
 		}

@@ -67,6 +67,9 @@ type Fetched struct {
 	LogStart      int64
 	AtEnd         bool // Next is the high watermark
 	Bytes         int  // size of the record data received
+	// HasHoles is set if compaction has removed records from the range, or from its first batch. Markers and
+	// aborted batches that are still in the log are no holes.
+	HasHoles bool
 	// Received is when the broker's response arrived.
 	Received time.Time
 
@@ -176,7 +179,7 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 func (c *Cursor) push(got *Fetched) {
 	got.Received = time.Now()
 	if n := len(c.queue); n > 0 && len(got.Batches) == 0 && len(c.queue[n-1].Batches) == 0 {
-		got.From = c.queue[n-1].From
+		got.From, got.HasHoles = c.queue[n-1].From, got.HasHoles || c.queue[n-1].HasHoles
 		c.count(int64(got.Bytes - c.queue[n-1].Bytes))
 		c.queue[n-1] = got
 	} else {

@@ -33,13 +33,12 @@ const maxPartitionBytes = 256 << 20
 
 const defaultMaxWait = 100 * time.Millisecond
 
-// Apply sets the level of a Fetch or ListOffsets. ReadUncommitted then holds for every topic of the built-in log too,
-// if the request goes to a Broker: franz-go drops the tags of a request that it routes.
+// Apply sets the level of a Fetch or ListOffsets. The level then holds for every topic of the built-in log too, which
+// leaves out no batch, so only compaction makes holes. The request must go to a Broker: franz-go drops the tags of a
+// request that it routes.
 func (i Isolation) Apply(level *int8, tags *kmsg.Tags) {
 	*level = int8(i)
-	if i == ReadUncommitted {
-		clusterapi.Put(tags, clusterapi.ExactIsolation{})
-	}
+	clusterapi.Put(tags, clusterapi.ExactIsolation{})
 }
 
 // FetcherOptions configures a Fetcher; the zero value reads uncommitted.

@@ -60,7 +60,7 @@ type Latest struct {
 	unread     map[int]*columnar.Constant // nulls, by column; see narrow
 
 	everyVersion bool             // see EmitVersions
-	expiredTo    operators.Output // the output of the current Watermark call, for the retractions of expired keys
+	deletesTo    operators.Output // with everyVersion, for the retractions that no input row causes
 	versions     versionCount
 
 	expires ExpiryPlan
@@ -348,7 +348,6 @@ func (l *Latest) emitValues(values []byte, retract bool) error {
 // at the end of input, which may grow before the next run.
 func (l *Latest) Watermark(t int64, out operators.Output) error {
 	if l.expiry != nil {
-		l.expiredTo = out
 		if err := l.expiry.Watermark(t, out); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 // time, which a temporal join in a downstream pipeline needs.
 
 // EmitVersions implements operator.VersionEmitter.
-func (l *Latest) EmitVersions() { l.everyVersion = true }
+func (l *Latest) EmitVersions(out operators.Output) { l.everyVersion, l.deletesTo = true, out }
 
 // SkippedVersions implements operator.VersionEmitter.
 func (l *Latest) SkippedVersions() int64 { return l.versions.skipping }
@@ -98,24 +98,29 @@ func (l *Latest) emitAt(at int64, values []byte, retract bool) error {
 
 // emitExpired retracts the rows of some keys, at the times at which they expired.
 func (l *Latest) emitExpired(keys *statekey.Builder) error {
-	t := l.Keys()
 	all, rows, slots := keys.Args()
-	if err := t.Fetch(all, rows, slots); err != nil {
+	if err := l.Keys().Fetch(all, rows, slots); err != nil {
 		return err
 	}
+	return l.emitDeletes(slots, func(rowTime int64) int64 { return rowTime + l.expires.after })
+}
+
+// emitDeletes retracts the rows in some slots. timeOf returns the time of a retraction, given that of its row.
+func (l *Latest) emitDeletes(slots []statestore.Slot, timeOf func(rowTime int64) int64) error {
+	t := l.Keys()
 	l.out.Trace = nil
 	for _, s := range slots {
 		if s == 0 || t.Words()[s+latestKind] != holdsRow {
 			continue
 		}
-		if err := l.out.Reserve(1, l.expiredTo); err != nil {
+		if err := l.out.Reserve(1, l.deletesTo); err != nil {
 			return err
 		}
 		l.key = t.Key(l.key[:0], s)
-		at := columnar.FromOrderedInt64(t.Words()[s+latestTime]) + l.expires.after
+		at := timeOf(columnar.FromOrderedInt64(t.Words()[s+latestTime]))
 		if err := l.emitAt(at, t.Blob(s, latestValues), true); err != nil {
 			return err
 		}
 	}
-	return l.out.Flush(l.expiredTo)
+	return l.out.Flush(l.deletesTo)
 }

@@ -141,22 +141,27 @@ func (p *Versioned) raiseLastTime(partition int32, key []byte, c change) (int64,
 	return columnar.FromOrderedInt64(*last), nil
 }
 
-// truncateBacklog removes the pending versions, as a truncation within a snapshot removes its rows. It can
-// return operators.ErrUnfinished.
-func (p *Versioned) truncateBacklog() (err error) {
+// truncateBacklog removes the pending versions that filter selects, as a truncation within a snapshot removes its rows.
+// It can return operators.ErrUnfinished.
+func (p *Versioned) truncateBacklog(filter KeyFilter) (err error) {
 	if p.state.Lookup(lastTimesNamespace) == nil {
 		return nil
 	}
 	p.indexed = false
 	p.index.clear(p.view)
 	later := p.state.At(0)
+	var selected []statestore.Slot
 	err = p.truncating.step(p.view, later, nil, func(page *statestore.Table, slots []statestore.Slot) error {
-		if p.due, err = upsertFrom(later, page, slots, p.due); err != nil {
+		selected = slices.DeleteFunc(append(selected[:0], slots...), func(s statestore.Slot) bool {
+			p.key = page.Key(p.key[:0], s)
+			return !filter.hasChange(p.key)
+		})
+		if p.due, err = upsertFrom(later, page, selected, p.due); err != nil {
 			return err
 		}
 		return removeAll(later, p.due)
 	})
-	if err == nil {
+	if err == nil && filter == nil {
 		p.state.Drop(lastTimesNamespace)
 	}
 	return err
