@@ -41,6 +41,7 @@ type answer struct {
 	members []namedValue // of the envelope, outside the rows
 
 	saysMore, saysLast bool   // by a member such as has_more
+	flag               string // the name of that member, if it says more
 	emptyNext          bool   // a member such as next is null or empty
 	sized              bool   // it states the size of a page
 	nextURL            string // the member that holds the next page's URL
@@ -139,6 +140,7 @@ func (a *answer) note(m namedValue, names []string) {
 	case m.value[0] == '{' || m.value[0] == '[':
 	case isTrue && moreName.MatchString(name), isFalse && lastName.MatchString(name):
 		a.saysMore = true
+		a.flag = m.name
 	case isFalse && moreName.MatchString(name), isTrue && lastName.MatchString(name):
 		a.saysLast = true
 	case nextName.MatchString(name) && cursorOf(m.value) == "":

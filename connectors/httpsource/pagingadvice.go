@@ -52,7 +52,7 @@ func (p *poller) refuseUnread(ctx context.Context, s *session, a *answer) error 
 		fix = fmt.Sprintf("add `%v` to http_poll, with the parameter that the API's manual names", guesses[0])
 	}
 	return &connectors.SetupError{
-		Problem: fmt.Sprintf("by its %s, the answer is only the first page, and it has no URL of the next one at this scheme, host and port", sign),
+		Problem: fmt.Sprintf("%s in the answer shows that more pages follow, but the answer has no URL of the next page on this server", sign),
 		Fix:     fix + "; to read only this page, add `next_page: none`"}
 }
 
@@ -88,7 +88,7 @@ func (a *answer) signOfMore() (sign string, vague bool) {
 	case len(a.cursors) > 0 && !a.cursors[0].vague:
 		return a.cursors[0].name, false
 	case a.saysMore:
-		return "flag for more rows", false
+		return a.flag, false
 	case a.emptyNext:
 	case a.total.n > int64(len(a.rows)):
 		return a.total.name, a.total.vague && !isPaged
