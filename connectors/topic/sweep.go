@@ -48,7 +48,7 @@ func (s *tableSource) Open(ctx context.Context, split connectors.Split, pos []by
 //
 //  1. It sweeps before it passes the first hole, so that no later row of a joined stream meets a deleted row.
 //  2. Compaction can continue meanwhile. For any further hole up to the partition's end at that time, the reader owes one
-//     more sweep when it gets there. So it always advances. The debt is committed with the position, as a mark.
+//     more sweep just before that end. So it always advances. The debt is committed with the position, as a mark.
 //  3. While a sweep is due or owed, the reader does not count as having caught up.
 //  4. A first read can only miss a tombstone that compaction has first seen since the read began. So its holes are
 //     harmless until delete.retention.ms has passed.
@@ -88,6 +88,9 @@ func (r *tableReader) inspectFetch(f *client.Fetched) (endsBatch bool) {
 		r.owes = true
 	default:
 		r.due, r.owedAt = true, f.LastStable
+	}
+	if r.owes && f.Next >= r.owedAt { // a lookup takes a position at the end for a complete table
+		r.due = true
 	}
 	return r.due
 }

@@ -62,7 +62,7 @@ func TestTableReaderAsksForSweeps(t *testing.T) {
 		{name: "a hole behind the reader", from: 2, removed: []int64{1}},
 		{name: "a first read", removed: []int64{1, 4}},
 		{name: "one hole", from: 1, removed: []int64{2}, want: "sweep at 2"},
-		{name: "three holes", from: 1, removed: []int64{1, 3, 5}, want: "sweep at 1, mark, sweep at 8, unmark"},
+		{name: "three holes", from: 1, removed: []int64{1, 3, 5}, want: "sweep at 1, mark, sweep at 7, unmark"},
 		{name: "a crash after the last hole", from: 7, marks: map[string][]byte{sweepMark: {1}}, want: "sweep at 7, unmark"},
 	} {
 		in := connectors.SourceInput{Name: "in", Config: config("t", "earliest"), Format: connectors.Format{Name: "json"}, Schema: schema(t, "n:int64"), Table: true, Key: []string{"n"}}
