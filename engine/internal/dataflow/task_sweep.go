@@ -243,7 +243,8 @@ func (s *keyScan) add(contents *reread.Contents, rd *connectors.Read) error {
 // close closes the source, and its reader with it.
 func (s *keyScan) close() error {
 	source := s.source
-	if s.source = nil; source == nil {
+	s.source = nil
+	if source == nil {
 		return nil
 	}
 	return source.Close()
