@@ -78,7 +78,7 @@ func TestEveryRuleHasABadFile(t *testing.T) {
 			continue // TestLimits: it would be a large file
 		case "many-tables", "forward":
 			continue // they need the real connectors; see database_test.go and forward_test.go
-		case "on-silence", "table-idle":
+		case "join-kind", "on-silence", "table-idle":
 			continue // they need the real operators; see silence_test.go
 		case "unreachable-target":
 			continue // it needs the real operators; see TestUnreachableMembers in the root package

@@ -76,7 +76,7 @@ func TestWhichJoinsAreByCommit(t *testing.T) {
   mixed: {from: [orders, leads], filter: id > 0}
   counted: {from: users, aggregate: {by: id, compute: {n: count()}}}
   first: {from: {left: orders, right: users}, join: {on: id}}
-  joined: {from: {`+from+`}, join: {on: id}}
+  joined: {from: {`+from+`}, join: {on: id, lookup: true}}
 sinks:
   out: {from: joined, topic: out}
 `)

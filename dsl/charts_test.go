@@ -138,7 +138,7 @@ operators:
   hourly: {from: s, aggregate: {by: city, window: {tumbling: 1h}, compute: {v: sum(v)}}}
   totals: {from: s, aggregate: {by: city, compute: {all: sum(v)}}}
   days: {from: s, aggregate: {by: {day: date(at)}, compute: {v: sum(v)}}}
-  shares: {from: {left: hourly, right: totals}, join: {on: city}}
+  shares: {from: {left: hourly, right: totals}, join: {on: city, lookup: true}}
 sinks:
   cities: {from: totals, topic: cities}
   daily: {from: days, topic: daily}

@@ -31,7 +31,7 @@ func TestDatingIsCarriedToSinks(t *testing.T) {
 		`from: {left: sums, right: shops}, join: {on: {left: shop, right: town}, prefix: s_}`:                    "window_start [] of sums",
 		`from: {left: sums, right: counts}, join: {on: [shop, window_start, window_end], within: 0s}`:            "window_start [shop window_start] of sums of counts",
 		`from: {left: sums, right: counts}, join: {on: [shop, window_start], within: 0s, keep: full, prefix: r}`: "window_start [] of sums of counts",
-		`from: {left: sales, right: live}, join: {on: shop, prefix: day_}`:                                       "at []",
+		`from: {left: sales, right: live}, join: {on: shop, lookup: true, prefix: day_}`:                         "at []",
 		`from: [sums, others], filter: v > 0`:                                                                    "window_start [] of sums of others",
 		`from: sums, map: {day: date(window_start), v: v}`:                                                       "day [] of sums",
 		`from: live, top: {rows: 1, by: window_start, order: v}`:                                                 "window_start [window_start rank] of live",

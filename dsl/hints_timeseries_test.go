@@ -31,7 +31,7 @@ func TestHintsLeadToAnAsOfJoin(t *testing.T) {
 		`it: {sql: "SELECT t.k, q.bid FROM trades t ASOF JOIN quotes q ON q.k = t.k AND t.at >= q.at"}`,
 		fmt.Sprintf(asOf, "quotes"),
 		latest + fmt.Sprintf(asOf, "latest"),
-		latest + "it: {from: {left: trades, right: latest}, join: {on: k, prefix: q_}}",
+		latest + "it: {from: {left: trades, right: latest}, join: {on: k, lookup: true, prefix: q_}}",
 	} {
 		if got := faultsOf(fmt.Sprintf(sources, stream), operators); !strings.Contains(got, "table: {key: …, history: true}") {
 			t.Errorf("%s: %s", operators, got)

@@ -15,6 +15,9 @@ func (l *linter) ownTable(n *Node) {
 		return
 	}
 	regular := "add regular: true"
+	if n.Config.Values["lookup"].Bool {
+		regular = "write regular: true instead of lookup: true"
+	}
 	if n.part != nil {
 		regular = "remove FOR SYSTEM_TIME AS OF"
 	}
@@ -40,7 +43,7 @@ func asOfHint(lookup *Node) string {
 			continue
 		}
 		if source := table.Inputs[0][0].From; source != nil && source.Kind == Source && source.Verb == "topic" {
-			return fmt.Sprintf("to get the version of each row's time, give both sources an event_time, and %s table: {key: …, history: true} instead of the operator %s", source.Name, table.Name)
+			return fmt.Sprintf("to get the version of each row's time, remove lookup, give both sources an event_time, and %s table: {key: …, history: true} instead of the operator %s", source.Name, table.Name)
 		}
 	}
 	return ""

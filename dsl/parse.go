@@ -168,6 +168,7 @@ func (r *reader) document(t *tree) {
 	r.excludeOwnTopics()
 	r.checkSingleWrites()
 	r.insertParts()
+	r.checkLookups()
 	r.continuePart(r.catalog.part)
 	r.readChanges()
 	r.dropUnusedTables()

@@ -13,6 +13,7 @@ var rules = map[string]string{
 	"errors-to-operator": "an operator reads an error output",
 	"event-time":         "event time is needed, or mixed with rows that have none",
 	"forward":            "a sink with `forward` cannot write its input's records whole and in order",
+	"join-kind":          "a join with a table that can change does not state whether it is regular, a lookup or by time",
 	"key":                "a mapping's key is not a single word",
 	"late-again":         "late rows feed another window",
 	"many-tables":        "a source with `tables` is used like one table",

@@ -46,19 +46,30 @@ func (r *reader) checkSilence(d *draft) {
 
 // checkTableWait refuses a join by time whose table may be behind its stream.
 func (r *reader) checkTableWait(join, table *draft) {
-	if table == nil || table.TableWait != nil || table.Source.Bounded || table.EventTime != nil && table.EventTime.Arrival {
+	if table == nil || table.statesWait() {
 		return
 	}
-	idle := "add `idle: 1s` to the event_time of " + table.Name
-	if table.EventTime == nil {
-		idle = "add `event_time: {idle: 1s}` to " + table.Name
-	}
 	name, regular := join.Name, "add `regular: true` to the join"
+	lookup := "; or add `lookup: true`, for the table's current rows"
 	if join.part != nil {
 		name, regular = join.query.name, "remove FOR SYSTEM_TIME AS OF and set `keep_rows: true` beside query"
+		lookup = ""
 	}
 	r.errorf(join.verbPos, "table-idle", "%s joins each row with %s as of the row's time, but cannot tell whether that table is quiet or behind", name, table.Name).Hint =
-		idle + ", with the longest delay of its changes: rows wait that long for a quiet table; or " + regular + ", for a result that later changes correct"
+		table.idleHint() + ", with the longest delay of its changes: rows wait that long for a quiet table; or " + regular + ", for a result that later changes correct" + lookup
+}
+
+// statesWait reports whether a join by time knows how long to wait for a table source.
+func (d *draft) statesWait() bool {
+	return d.TableWait != nil || d.Source.Bounded || d.EventTime != nil && d.EventTime.Arrival
+}
+
+// idleHint returns the edit that makes statesWait hold.
+func (d *draft) idleHint() string {
+	if d.EventTime == nil {
+		return "add `event_time: {idle: 1s}` to " + d.Name
+	}
+	return "add `idle: 1s` to the event_time of " + d.Name
 }
 
 // watermarkSources returns the sources whose watermarks reach a node. A table that is joined with a stream passes none on.

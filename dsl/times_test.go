@@ -11,13 +11,13 @@ import (
 func TestTimes(t *testing.T) {
 	const count = "compute: {n: count()}"
 	for operator, want := range map[string]string{
-		"from: now, filter: id > 0":                                             "exact:",
-		"from: now, aggregate: {" + count + "}":                                 "convergent:",
-		"from: now, aggregate: {" + count + ", expire: 1h}":                     "arrival: class",
-		"from: now, aggregate: {" + count + ", window: {tumbling: 1s}}":         "arrival: class",
-		"from: timed, aggregate: {" + count + ", expire: 1h}":                   "convergent:",
-		"from: [now, timed], aggregate: {" + count + ", window: {session: 1s}}": "arrival: class",
-		"from: {left: timed, right: fading}, join: {on: id, prefix: r_}":        "arrival:", // not exact: it must see the deletes
+		"from: now, filter: id > 0":                                                    "exact:",
+		"from: now, aggregate: {" + count + "}":                                        "convergent:",
+		"from: now, aggregate: {" + count + ", expire: 1h}":                            "arrival: class",
+		"from: now, aggregate: {" + count + ", window: {tumbling: 1s}}":                "arrival: class",
+		"from: timed, aggregate: {" + count + ", expire: 1h}":                          "convergent:",
+		"from: [now, timed], aggregate: {" + count + ", window: {session: 1s}}":        "arrival: class",
+		"from: {left: timed, right: fading}, join: {on: id, lookup: true, prefix: r_}": "arrival:", // not exact: it must see the deletes
 
 		"from: untimed, table: {key: id, expire: 1h}":                                 "expire needs event time, but the input has none",
 		"from: fading, aggregate: {" + count + ", expire: 1h}":                        "set expire on the table itself",

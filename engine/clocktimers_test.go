@@ -223,7 +223,7 @@ func TestRowsKeepTheirOrderThroughAJoinWithRules(t *testing.T) {
 		s.startAll(workers, strings.NewReplacer(
 			"sources: {", "sources: {rules: {topic: rules, schema: {name: string}, table: {key: name}}, ",
 			"  open: {from: s,", `  all: {from: rules, aggregate: {compute: {rules: 'collect({name: name})'}}}
-  ruled: {from: {left: s, right: all}, join: {on: [], keep: left}}
+  ruled: {from: {left: s, right: all}, join: {on: [], lookup: true, keep: left}}
   whole: {from: ruled, filter: len(rules) == 2}
   open: {from: whole,`).Replace(tabFile(workers, "", "")))
 		s.add(values[3000:]...)

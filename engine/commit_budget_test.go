@@ -55,7 +55,7 @@ func TestEpochsWithoutOutputWait(t *testing.T) {
 		"session": {"", "o: {from: s, aggregate: {by: [k], window: {session: 10s}, compute: {n: count()}}}"},
 		"dedup":   {"", "d: {from: s, dedup: {by: [v], within: 1h}}, o: {from: d, " + perMinute + "}"},
 		"total":   {"", "f: {from: s, filter: v > 1000}, o: {from: f, aggregate: {by: [k], compute: {n: count()}}}"},
-		"join":    {names, table + "j: {from: {left: s, right: t}, join: {on: k}}, o: {from: j, " + perMinute + "}"},
+		"join":    {names, table + "j: {from: {left: s, right: t}, join: {on: k, lookup: true}}, o: {from: j, " + perMinute + "}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(t *testing.T, s *site) {

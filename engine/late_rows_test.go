@@ -84,7 +84,7 @@ func TestEveryOperatorKeepsItsLateRows(t *testing.T) {
 		"dedup":           "o: {from: s, dedup: {by: [v], within: 10s}}",
 		"join":            "r: {from: s, filter: v < 0}, o: {from: {left: s, right: r}, join: {on: k, within: 10s, prefix: r_}}",
 		"match":           "o: {from: s, match: {by: [k], within: 10s, steps: {a: v > 1000, b: v < 0}}}",
-		"behind a lookup": "r: {from: s, map: {k: k}}, t: {from: r, aggregate: {by: [k], " + count + "}}, j: {from: {left: s, right: t}, join: {on: k, keep: left, prefix: t_}}, o: {from: j, " + perMinute + "}",
+		"behind a lookup": "r: {from: s, map: {k: k}}, t: {from: r, aggregate: {by: [k], " + count + "}}, j: {from: {left: s, right: t}, join: {on: k, lookup: true, keep: left, prefix: t_}}, o: {from: j, " + perMinute + "}",
 		"sql":             `o: {sql: "SELECT window_start, count(*) AS n FROM tumble(s, at, INTERVAL '1 minute') GROUP BY window_start"}`,
 	} {
 		plain := trickleFile("", "", operators)

@@ -103,7 +103,7 @@ sources:
 operators:
   once: {from: users, %s}
   counts: {from: once, aggregate: {by: [key], compute: {n: count()}}}
-  joined: {from: {left: %s, right: counts}, join: {on: key}}
+  joined: {from: {left: %s, right: counts}, join: {on: key, lookup: true}}
   short: {from: joined, map: {value: value, n: n}}
 sinks:
   out: {from: short, keep: {}}

@@ -85,7 +85,7 @@ operators:
   hourly: {from: in, aggregate: {by: k, window: {tumbling: 1h}, compute: {n: count()}}}
   totals: {from: in, aggregate: {by: k, compute: {all: count()}}}
   days: {from: in, aggregate: {by: {day: date(at)}, compute: {n: count()}}}
-  shares: {from: {left: hourly, right: totals}, join: {on: k}}
+  shares: {from: {left: hourly, right: totals}, join: {on: k, lookup: true}}
   sums: {from: hourly, aggregate: {by: k, compute: {n: sum(n)}}}
   best: {from: hourly, top: {rows: 1, by: k, order: n}}
 sinks: {best: {from: best, topic: d}, shares: {from: shares, topic: a}, sums: {from: sums, topic: b}, days: {from: days, topic: c}}

@@ -28,7 +28,7 @@ operators:
   latest: {from: s, table: value}
   pairs: {from: {left: latest, right: latest}, join: {on: key, prefix: other_}}
   counts: {from: %s, aggregate: {by: [key, value], compute: {n: count()}}}
-  joined: {from: {left: s, right: counts}, join: {%s}}
+  joined: {from: {left: s, right: counts}, join: {lookup: true, %s}}
   windows: {from: joined, aggregate: {window: {tumbling: 20s}, compute: {rows: count(), total: sum(value)}}}
   short: {from: windows, map: {rows: rows, total: total}}
 sinks:
@@ -72,11 +72,11 @@ operators:
   a: {from: s, aggregate: {by: {k1: k + 1}, compute: {n: count()}}}
   b: {from: a, aggregate: {by: {k2: k1 + 1}, compute: {n: sum(n)}}}
   c: {from: b, aggregate: {by: {k: k2 - 2}, compute: {n: sum(n)}}}
-  first: {from: {left: s, right: c}, join: {on: k}}
+  first: {from: {left: s, right: c}, join: {on: k, lookup: true}}
   passed: {from: first, filter: n > 0}
   found: {from: passed, aggregate: {by: {next: k + 1}, compute: {m: count()}}}
   moved: {from: s, set: {next: k + 1}}
-  second: {from: {left: moved, right: found}, join: {on: next}}
+  second: {from: {left: moved, right: found}, join: {on: next, lookup: true}}
   windows: {from: second, aggregate: {window: {tumbling: 10s}, compute: {keys: count_distinct(k), rows: count()}}}
   short: {from: windows, map: {keys: keys, rows: rows}}
 sinks:
@@ -159,7 +159,7 @@ operators:
   latest: {from: s, table: k}
   pairs: {from: {left: latest, right: latest}, join: {on: [], prefix: other_}}
   counts: {from: pairs, aggregate: {by: [k], compute: {n: count()}}}
-  joined: {from: {left: s, right: counts}, join: {on: k, keep: left}}
+  joined: {from: {left: s, right: counts}, join: {on: k, lookup: true, keep: left}}
   found: {from: joined, map: {found: '(n ?? 0) > 0'}}
 sinks: {o: {from: found, topic: out}}
 `, 0)

@@ -147,7 +147,7 @@ func TestKeysOfEveryType(t *testing.T) {
 // Only a join stores this table. With history, and no row in the stream, all its changes are pending there.
 func TestTableThatOnlyAJoinStores(t *testing.T) {
 	t.Parallel()
-	for _, stream := range []string{"", ", event_time: {field: at, out_of_order: 0s}"} {
+	for stream, kind := range map[string]string{"": ", lookup: true", ", event_time: {field: at, out_of_order: 0s}": ""} {
 		for _, memory := range []int64{0, 64 << 20} {
 			t.Run(fmt.Sprint(stream, memory), func(t *testing.T) {
 				s := newSite(t)
@@ -156,7 +156,7 @@ options: {state_partitions: 2, epoch_max: 10ms}
 sources:
   clicks: {topic: out, schema: {id: int64, at: timestamp}`+stream+`}
   ads: {topic: in, schema: {id: int64, v: int64}, table: {key: id, history: true}, event_time: {idle: 1s}}
-operators: {named: {from: {left: clicks, right: ads}, join: {on: id}}}
+operators: {named: {from: {left: clicks, right: ads}, join: {on: id`+kind+`}}}
 sinks: {o: {from: named, topic: results}}
 `), dsl.Catalog{})
 				s.must(err)

@@ -284,7 +284,8 @@ func TestARewindDownstreamUndoesABadDeploy(t *testing.T) {
 		"dedup":     {dedupPrice, streamStep("pass", chainedSource("priced"), "out: {from: priced, dedup: {by: [id], within: 1m}}", "passed"), reportOf("passed")},
 		"windows": {streamStep("price", ordersIn, "w: {from: orders, aggregate: {by: [shop], window: {tumbling: 1s}, "+chainedSums+"}}, "+
 			"out: {from: w, map: {id: shop, shop: shop, cents: cents * FACTOR, at: window_start}}", "priced"), reportOf("priced")},
-		"lookup": {streamStep("price", "orders: {topic: orders, "+chainedRows+"}, "+fmt.Sprintf(shopsIn, ", event_time: {idle: 1s}"), joined, "priced"), reportOf("priced")},
+		"lookup": {streamStep("price", "orders: {topic: orders, "+chainedRows+"}, "+fmt.Sprintf(shopsIn, ", event_time: {idle: 1s}"),
+			strings.Replace(joined, "on: shop", "on: shop, lookup: true", 1), "priced"), reportOf("priced")},
 		"join by time": {streamStep("price", ordersIn+", "+fmt.Sprintf(shopsIn, ", event_time: {field: since, idle: 1s}"),
 			"once: {from: orders, dedup: {by: [id], within: 1m}}, "+strings.Replace(joined, "left: orders", "left: once", 1), "priced"), reportOf("priced")},
 		"join of streams": {streamStep("price", ordersIn, "next: {from: orders, map: {id: id + 4, bonus: cents}}, "+
@@ -512,7 +513,7 @@ func TestReadersOfATable(t *testing.T) {
 func TestALookupWaitsForItsRewoundTable(t *testing.T) {
 	writer := chainedFile("price", "shops: {topic: shops, schema: {shop: int64}}", "sums: {from: shops, aggregate: {by: [shop], compute: {cents: count() * FACTOR}}}", "out: {from: sums, topic: ~-priced}")
 	reader := chainedFile("report", "orders: {topic: orders, schema: {shop: int64}}, "+fmt.Sprintf(shopTotalsIn, ", table: {key: shop}"),
-		"j: {from: {left: orders, right: sums}, join: {on: shop}}, total: {from: j, aggregate: {by: [shop], "+chainedSums+"}}",
+		"j: {from: {left: orders, right: sums}, join: {on: shop, lookup: true}}, total: {from: j, aggregate: {by: [shop], "+chainedSums+"}}",
 		"total: {from: total, topic: ~-total}, sums: {from: sums, topic: ~-windows}")
 	inChain(t, 1, []string{writer, reader}, func(c *chainSite) {
 		time.Sleep(5 * time.Second)

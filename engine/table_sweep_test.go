@@ -304,7 +304,7 @@ operators:
   short: {from: joined, map: {k: k, v: user_v}}
 sinks: {out: {from: short, topic: out}, o: {from: renamed, topic: copy}}
 `
-	lookup, byTime := fmt.Sprintf(joined, "", ""), fmt.Sprintf(joined, ", event_time: {field: at, out_of_order: 0s, idle: 1s}", "")
+	lookup, byTime := fmt.Sprintf(joined, "", ", lookup: true"), fmt.Sprintf(joined, ", event_time: {field: at, out_of_order: 0s, idle: 1s}", "")
 	for name, files := range map[string][]string{
 		"lookup":  {lookup},
 		"by time": {byTime},

@@ -67,7 +67,7 @@ var tracedNodes = []struct{ name, operator, sink, want string }{
 	{name: "rekeyed", operator: "from: latest, table: n", want: "a1 b- c4 d7"},
 	{name: "tables", operator: "from: {left: latest, right: totals}, join: {on: k}", want: "a- a1 b- c4 c6 d7"},
 	{name: "gathered", operator: "from: {left: rekeyed, right: totals}, join: {on: k}", want: "a- a1 b- c4 c6 d7"},
-	{name: "lookup", operator: "from: {left: in, right: totals}, join: {on: k, keep: left}", want: "a- a1 a2 b- c4 c6 d7"},
+	{name: "lookup", operator: "from: {left: in, right: totals}, join: {on: k, lookup: true, keep: left}", want: "a- a1 a2 b- c4 c6 d7"},
 
 	{name: "custom", operator: "from: in, per_row: {}", want: "a- a1 a2 b- c4 c6 d7"},
 	{name: "older", operator: "from: filtered, unaware: {}", want: "a- c- c-"},

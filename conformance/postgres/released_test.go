@@ -39,7 +39,7 @@ sources:
     table: {key: code}
 operators:
   sold: {from: orders, aggregate: {by: [code], compute: {n: count()}}}
-  priced: {from: {left: orders, right: products}, join: {on: code}}
+  priced: {from: {left: orders, right: products}, join: {on: code, lookup: true}}
 sinks:
   sold: {from: sold, postgres: {url: "${PG_URL}", table: sold, create: true}}
   priced: {from: priced, postgres: {url: "${PG_URL}", table: priced, create: true}}

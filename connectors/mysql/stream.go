@@ -29,10 +29,11 @@ type stream struct {
 	cascades   []*cascade // of the stretch
 	rangesDue  bool       // a member has rangesAhead
 
-	pace     capture.Pace
-	moved    bool       // the cursor, since the last stretch
-	loadedAt binlog.Set // what the server had when the stream began
-	wholeAt  binlog.Set // the members' reach, as last sent
+	pace      capture.Pace
+	moved     bool       // the cursor, since the last stretch
+	loadedAt  binlog.Set // what the server had when the stream began
+	wholeAt   binlog.Set // the members' reach, as last sent
+	requested binlog.Set // what the server had after the last capture.Pace.TakeRequest
 }
 
 type transaction struct {
@@ -220,10 +221,21 @@ func (s *stream) settle(ctx context.Context) error {
 	}
 	whole := s.reader.Partial() && s.snapshot == nil && s.cursor.Covers(s.wholeAt)
 	adopted := s.adoptRanges()
-	if !s.pace.Due(capture.Stand{Loaded: s.cursor.Covers(s.loadedAt), AtHead: s.atHead(), Moved: s.moved, Whole: whole}) && !adopted {
+	if s.pace.TakeRequest(s.reader) {
+		if err := s.aside(ctx, s.findEnd); err != nil {
+			return err
+		}
+	}
+	stand := capture.Stand{Loaded: s.cursor.Covers(s.loadedAt), AtHead: s.atHead(), Moved: s.moved, Whole: whole, AtRequested: s.cursor.Covers(s.requested)}
+	if !s.pace.Due(stand) && !adopted {
 		return nil
 	}
 	return s.flush(ctx)
+}
+
+func (s *stream) findEnd(ctx context.Context, conn *mysqlconn.Conn) (err error) {
+	s.requested, err = binlog.Executed(ctx, conn)
+	return err
 }
 
 func (s *stream) atHead() bool { return s.cursor.Covers(s.server.Load().Executed) }
@@ -257,7 +269,7 @@ func (s *stream) flush(ctx context.Context) error {
 		}
 	}
 	s.moved, s.wholeAt = false, s.reach()
-	if s.atHead() {
+	if s.atHead() && !s.pace.Requested() {
 		s.work.Close()
 		s.work = nil
 	}

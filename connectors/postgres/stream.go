@@ -33,9 +33,10 @@ type stream struct {
 	open    bool // between a transaction's messages
 	current commit
 
-	pace     capture.Pace
-	loadedAt lsn // the end of the server's log when the stream began
-	sentLSN  lsn
+	pace      capture.Pace
+	loadedAt  lsn // the end of the server's log when the stream began
+	sentLSN   lsn
+	requested lsn // the end of that log after the last capture.Pace.TakeRequest
 }
 
 // readStream reads changes until it fails.
@@ -232,14 +233,33 @@ func (s *stream) settle(ctx context.Context) error {
 	if err := s.checkIfDue(ctx); err != nil {
 		return err
 	}
-	if !s.pace.Due(capture.Stand{Loaded: s.cursor >= s.loadedAt, AtHead: s.atHead(), Moved: s.cursor != s.sentLSN, Whole: s.becameWhole()}) {
+	if s.pace.TakeRequest(s.reader.Reader) {
+		if err := s.findEnd(ctx); err != nil {
+			return err
+		}
+	}
+	stand := capture.Stand{Loaded: s.cursor >= s.loadedAt, AtHead: s.atHead(), Moved: s.cursor != s.sentLSN, Whole: s.becameWhole(), AtRequested: s.cursor >= s.requested}
+	if !s.pace.Due(stand) {
 		return nil
 	}
 	return s.flush(ctx)
 }
 
+// findEnd sets requested. The server streams only what it has flushed.
+func (s *stream) findEnd(ctx context.Context) error {
+	conn, err := s.worker(ctx)
+	if err != nil {
+		return err
+	}
+	rows, err := conn.Query(ctx, "SELECT pg_current_wal_flush_lsn()")
+	if err == nil {
+		s.requested = parseLSN(rows[0][0])
+	}
+	return err
+}
+
 func (s *stream) flush(ctx context.Context) error {
-	working := s.databases != nil
+	working := s.databases != nil || s.pace.Requested()
 	s.wholeAt = 0
 	for _, m := range s.members {
 		if len(m.pos.Ranges) > 0 {

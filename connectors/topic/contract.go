@@ -21,6 +21,7 @@ var (
 
 	_ connectors.LagReporter     = (*intakeSource)(nil)
 	_ connector.AgeReporter      = (*intakeSource)(nil)
+	_ connector.EndFinder        = (*intakeSource)(nil)
 	_ connectors.Replayer        = (*intakeSource)(nil)
 	_ connector.RedecodingSource = (*intakeSource)(nil)
 
@@ -42,6 +43,7 @@ var (
 	_ connector.AgeReporter         = (*source)(nil)
 	_ connector.TransactionReporter = (*source)(nil)
 	_ connectors.Replayer           = (*source)(nil)
+	_ connector.EndFinder           = (*source)(nil)
 	_ connector.Beginner            = (*source)(nil)
 	_ connector.RedecodingSource    = (*source)(nil)
 	_ connector.SelectingSource     = (*source)(nil)

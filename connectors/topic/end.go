@@ -2,12 +2,15 @@ package topic
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/kafka/client"
 	"github.com/millrace/millrace/internal/kafka/logrange"
 )
@@ -48,6 +51,22 @@ func (s *source) end(ctx context.Context, tp client.TopicPartition) (int64, erro
 		s.ends.CompareAndSwap(nil, &ends)
 	}
 	return (*s.ends.Load())[s.number(tp)], nil
+}
+
+// FindEnds implements connector.EndFinder. The ends are the high watermarks: a record can be acknowledged while an open
+// transaction still hides it, and so can a commit before its marker is written.
+func (s *source) FindEnds(ctx context.Context, splits []connectors.Split) (connector.Reached, error) {
+	var partitions []client.TopicPartition
+	for _, split := range splits {
+		if tp := s.partitionOf(split); tp.Topic != "" {
+			partitions = append(partitions, tp)
+		}
+	}
+	ends, err := s.client.ListOffsets(ctx, client.HighWatermark, partitions...)
+	return func(split connectors.Split, position []byte) bool {
+		end := ends[s.partitionOf(split)]
+		return end == 0 || len(position) >= 8 && int64(binary.BigEndian.Uint64(position)) >= end
+	}, err
 }
 
 // finish returns io.EOF once a result has had the last position. Without that, a partition that ends with

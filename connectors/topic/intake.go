@@ -117,6 +117,11 @@ func (s *intakeSource) WaitingSince(ctx context.Context, splits []connectors.Spl
 	return s.current().WaitingSince(ctx, splits)
 }
 
+// FindEnds implements connector.EndFinder.
+func (s *intakeSource) FindEnds(ctx context.Context, splits []connectors.Split) (connector.Reached, error) {
+	return s.current().FindEnds(ctx, splits)
+}
+
 // Replay implements connectors.Replayer.
 func (s *intakeSource) Replay(ctx context.Context, split connectors.Split, from, until []byte) (connectors.Reader, error) {
 	return s.current().Replay(ctx, split, from, until)

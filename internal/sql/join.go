@@ -116,7 +116,7 @@ func (j *join) emit(e *emitter) *rows {
 		config = append(config, Entry{"regular", text("true")})
 	}
 	out := e.add(&j.header, left, "join_"+j.right.head().label, "join", config, right)
-	j.checkAsOf(left, right, out)
+	j.checkAsOf(right, out)
 	if j.onlyFilters() {
 		return out
 	}

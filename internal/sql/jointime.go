@@ -53,20 +53,19 @@ func (j *join) temporal(e *emitter, left, right *rows) *joinTiming {
 	if left.EventTime {
 		t.config = e.option("lateness")
 	}
+	if now && left.time != "" {
+		t.config = append(t.config, Entry{"lookup", text("true")})
+	}
 	return t
 }
 
 func (j *join) asOfNow() bool { return identity(j.asOf) == identity(call(j.at, "proctime")) }
 
 // checkAsOf refuses a time that the planned join does not go by.
-func (j *join) checkAsOf(left, right, joined *rows) {
-	switch {
-	case j.asOf == nil:
-	case joined.Lookup && right.Dated && !j.asOfNow():
+func (j *join) checkAsOf(right, joined *rows) {
+	if j.asOf != nil && joined.Lookup && right.Dated && !j.asOfNow() {
 		unsupported(j.asOf.Span, "AS OF a row's time on a table that keeps no versions",
 			"join a source that has table: {key: …, history: true}, such as a topic; or write AS OF proctime() for the current rows, which can be later ones")
-	case !joined.Lookup && left.time != "" && j.asOfNow():
-		unsupported(j.asOf.Span, "AS OF proctime() on a table with versions", "name "+left.timeInSQL())
 	}
 }
 

@@ -23,6 +23,8 @@ type Pace struct {
 	state, sent   Progress
 	sentAt        time.Time
 	caughtUpAt    time.Time // when a stretch last ended at the head
+	request       int64     // the last call of Reader.FindEnds that the session has taken up
+	requestedAt   time.Time
 }
 
 // Stand is how far a stream is between two transactions.
@@ -31,6 +33,8 @@ type Stand struct {
 	AtHead bool // it has passed the log's end, as last seen
 	Moved  bool // since it last sent
 	Whole  bool // what it last sent was Partial, and a stretch that ends here would not be
+	// AtRequested is set if it has passed the end that the session looked up after TakeRequest.
+	AtRequested bool
 }
 
 // BeginTransaction notes that the stream is no longer at its end.
@@ -44,17 +48,33 @@ func (p *Pace) HasRows() bool { return p.hasRows }
 
 // Wait returns how long the stream may wait for the server before it asks Due again.
 func (p *Pace) Wait() time.Duration {
-	if p.hasRows {
+	if p.hasRows || p.Requested() {
 		return QuietAfter
 	}
 	return connectors.Linger
 }
 
+// TakeRequest reports whether the session must look up the end of the server's log now, for Reader.FindEnds.
+func (p *Pace) TakeRequest(r *Reader) bool {
+	latest := r.requests.Load()
+	if p.state.answered < p.request || latest == p.request {
+		return false
+	}
+	p.request, p.requestedAt = latest, time.Now()
+	return true
+}
+
+// Requested reports whether Reader.FindEnds was called recently, so that a further call is likely.
+func (p *Pace) Requested() bool { return time.Since(p.requestedAt) < idleEvery }
+
 // Due reports whether there is a reason to send.
 func (p *Pace) Due(at Stand) bool {
 	p.state.loaded, p.state.atEnd = at.Loaded, p.state.atEnd || at.Loaded && at.AtHead
+	if at.Loaded && at.AtRequested {
+		p.state.answered = p.request
+	}
 	switch {
-	case p.full, at.Whole:
+	case p.full, at.Whole, p.state.answered != p.sent.answered:
 		return true
 	case p.hasRows, p.state.atEnd != p.sent.atEnd, p.state.loaded != p.sent.loaded:
 		return time.Since(p.sentAt) >= QuietAfter

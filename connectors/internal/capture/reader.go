@@ -30,7 +30,8 @@ type Progress struct {
 	Resumable bool
 
 	atEnd, loaded bool
-	keepsUp       bool // a member without rows is at its end, however busy the others are
+	keepsUp       bool  // a member without rows is at its end, however busy the others are
+	answered      int64 // the last call of FindEnds whose end it has passed
 }
 
 // stretch is a part of a changefeed, with a chunk for each member.
@@ -51,6 +52,7 @@ type Reader struct {
 	ended     chan struct{} // closed with the goroutine's end, after err is set
 	err       error
 	connected atomic.Bool
+	requests  atomic.Int64 // counts the calls of FindEnds
 
 	// Two stretches take turns. The channel has no buffer, so once Read has taken one, the engine is done with the other.
 	filled        chan *stretch
@@ -206,6 +208,12 @@ func (r *Reader) decode(s *stretch, waited time.Duration) *connectors.Changefeed
 	return &r.result
 }
 
+// FindEnds implements connector.EndFinder. It leaves the query to the session, which has the connections.
+func (r *Reader) FindEnds(context.Context, []connectors.Split) (connector.Reached, error) {
+	request := r.requests.Add(1)
+	return func(connectors.Split, []byte) bool { return r.last.answered >= request }, nil
+}
+
 // Notes returns those of a member in the last Read. They are zero unless a session has sent that stretch.
 func (r *Reader) Notes(member int) Notes { return r.current.chunks[member].Notes }
 
@@ -251,4 +259,7 @@ func (r Single) Committed(ctx context.Context, pos []byte) error {
 	return r.Reader.Committed(ctx, [][]byte{pos})
 }
 
-var _ connector.OriginalReader = Single{}
+var (
+	_ connector.OriginalReader = Single{}
+	_ connector.EndFinder      = (*Reader)(nil)
+)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/capture"
+	"github.com/millrace/millrace/internal/contract/connector"
 	"github.com/millrace/millrace/internal/wait"
 )
 
@@ -28,6 +29,8 @@ type changefeed struct {
 
 	result connectors.ChangefeedRead
 }
+
+var _ connector.EndFinder = (*changefeed)(nil)
 
 // OpenChangefeed implements connectors.ChangefeedPlan.Open for members that have Servers.
 func OpenChangefeed(_ context.Context, members []connectors.Member, open Open) (_ connectors.ChangefeedReader, err error) {
@@ -85,6 +88,19 @@ func (f *changefeed) Read(ctx context.Context) (*connectors.ChangefeedRead, erro
 		f.members[i].Position = bytes.Clone(read.Next)
 	}
 	return &f.result, nil
+}
+
+// FindEnds implements connector.EndFinder. Its result asks each new reader, since only the caller of Read may use those.
+func (f *changefeed) FindEnds(ctx context.Context, splits []connectors.Split) (connector.Reached, error) {
+	var asked *capture.Reader
+	var reached connector.Reached
+	return func(split connectors.Split, position []byte) bool {
+		if f.reader != nil && f.reader != asked {
+			asked = f.reader
+			reached, _ = asked.FindEnds(ctx, splits) // it cannot fail
+		}
+		return f.reader != nil && reached(split, position)
+	}, nil
 }
 
 // idle returns a result without news.

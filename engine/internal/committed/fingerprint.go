@@ -243,7 +243,12 @@ func (fp *Fingerprinter) describeSteps(w io.Writer, path plan.TablePath) {
 
 func (fp *Fingerprinter) describeVerb(w io.Writer, n *dsl.Node) {
 	fmt.Fprintf(w, "verb %q\n", n.Verb)
-	describeConfig(w, n.Config, nil)
+	config := n.Config
+	if n.Op.Lookup || n.Op.ByCommit { // `lookup` states what such a join has always done without it
+		config.Values = maps.Clone(config.Values)
+		delete(config.Values, "lookup")
+	}
+	describeConfig(w, config, nil)
 	describeNotes(w, n.Op.Notes, fp.plan.Graph.Zone.String())
 }
 

@@ -19,8 +19,8 @@
 // A file's name is its subject, followed by one of the topics below.
 //
 //	execution*  building, running and stopping; the watchdog for users' code; trials on supplied rows
-//	epoch*      barriers and reports; limits on input by memory and pace; urgency; lulls; whole database transactions
-//	source*     the read loop; changefeeds; many files in a shared task; pausing; assigning event times (source_time*)
+//	epoch*      barriers and reports; limits on input by memory and pace; urgency; lulls; whole database transactions; inquiries
+//	source*     the read loop; changefeeds; many files in a shared task; pausing; tables' ends; assigning event times (source_time*)
 //	chain*      stateless operators; combiners; calls of services; table changes; joins by commit
 //	task*       keyed operators; steps; lookups and joins; now() (task_clock*); queries, scans, forgetting windows
 //	watermark*  events for package eventtime; idle timers and requests; floors; bounds; late rows; the status
@@ -52,6 +52,7 @@
 //     fragment. A hop leads from a fragment to a keyed operator, or to a sink in another shard.
 //   - A shard is one worker's part of a distributed pipeline. A layout is one division into shards.
 //   - A step is one epoch's part of an operator's work that is too large for one epoch.
+//   - An inquiry asks the sources of lookups' tables where they end.
 //   - An operator's floor is the event time up to which its results are committed.
 //   - The end-of-input flush emits the open windows of bounded input as provisional results. A sink's ledger remembers them.
 //   - A backfill builds new state from input that the pipeline has already committed.

@@ -39,6 +39,8 @@ type Epoch struct {
 	now         int64
 	clockStands bool
 	input       *inputTimes // nil: all input counts as read
+
+	inquiry *epochInquiry // nil unless a lookup holds rows
 }
 
 // NewEpoch returns an open epoch.
@@ -97,21 +99,21 @@ type taskReport struct {
 	changed    bool  // it changed state
 	closed     int64 // event time up to which MaxTime closed windows, or MinTime
 	reached    Reached
-	unfinished bool         // it has steps left; see task_steps.go
-	sweeping   bool         // see Acks.Sweeping
-	waiting    bool         // see Acks.Waiting
+	unfinished bool // it has steps left; see task_steps.go
+	sweeping   bool // see Acks.Sweeping
+	held       HeldRows
 	scanned    ScanProgress // the task's progress, if it takes part in the epoch's Scan
 }
 
 // Acks collects the reports of one epoch's barrier.
 type Acks struct {
-	mu         sync.Mutex
-	missing    int // the splits and tasks that have yet to report; guarded by mu
-	Splits     []SplitReport
-	Entered    []*redrive.Entry    // the records of redriven dead letters
-	Changed    bool                // a task has changed state, or a split of a sharedTask has changed
-	Sweeping   bool                // a task has tombstones, final windows or a migration left for later epochs
-	Waiting    bool                // a lookup has rows for later epochs; see task_lookup_own_table.go
+	mu       sync.Mutex
+	missing  int // the splits and tasks that have yet to report; guarded by mu
+	Splits   []SplitReport
+	Entered  []*redrive.Entry // the records of redriven dead letters
+	Changed  bool             // a task has changed state, or a split of a sharedTask has changed
+	Sweeping bool             // a task has tombstones, final windows or a migration left for later epochs
+	HeldRows
 	Closed     map[*dsl.Node]int64 // by operator, the event time up to which the end of input has closed windows
 	Reached    map[*dsl.Node]Reached
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
@@ -193,7 +195,7 @@ func (r *Acks) task(t taskReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Changed, r.Sweeping = r.Changed || t.changed, r.Sweeping || t.sweeping
-	r.Waiting = r.Waiting || t.waiting
+	r.HeldRows = r.or(t.held)
 	// An operator's tasks differ only if some have stopped waiting for a table that has ended.
 	if other, ok := r.Reached[t.node]; !ok || t.reached.Tables > other.Tables {
 		r.Reached[t.node] = t.reached

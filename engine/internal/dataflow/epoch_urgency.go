@@ -59,7 +59,7 @@ func (f *outputFlag) raise() {
 
 // holdsOutput reports whether a message that the task has handled may have results at the barrier.
 func (t *task) holdsOutput(m exchange.Message) bool {
-	if t.ownTable != nil || t.awaitsFlush(t.steps.watermark) {
+	if t.holdsDueRows() || t.awaitsFlush(t.steps.watermark) {
 		return true
 	}
 	if _, flushes := t.op.(operators.EpochFlusher); !flushes {

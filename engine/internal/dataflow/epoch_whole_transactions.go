@@ -17,8 +17,9 @@ import (
 // target ends only at a whole epoch. Rules 1 and 2 make an epoch whole:
 //
 //  1. The changefeed's position lies between transactions; it is not partial.
-//  2. Its last rows have passed all operators. In one shard that holds if no operator has steps left. Among several shards,
-//     each keyed operator on the rows' way takes an epoch without steps, of which shard 0 learns in the next epoch.
+//  2. Its last rows have passed all operators. In one shard that holds if no operator has steps left, and no lookup holds them.
+//     Among several shards, each keyed operator on the rows' way takes an epoch without steps, of which shard 0 learns in the
+//     next epoch. The count begins again while a lookup holds rows for longer than usual.
 //  3. After an epoch that is not whole, the changefeed stops reading at the next end of a transaction, until an epoch is whole.
 //     A busy changefeed might otherwise never have a whole epoch.
 type wholeEpochs struct {
@@ -44,7 +45,7 @@ func newWholeEpochs(b *Builder, feed dsl.Changefeed) *wholeEpochs {
 			depths[n] = max(depths[n], depths[e.From])
 		}
 		if behind[n] && plan.Keyed(n) {
-			depths[n] += 1 + b.ownTableEpochs(n)
+			depths[n] += 1 + b.heldEpochs(n)
 			w.operators, w.depth = append(w.operators, n), max(w.depth, depths[n])
 		}
 	}
@@ -65,7 +66,7 @@ func (w *wholeEpochs) report(partial, changed bool) {
 func (w *wholeEpochs) decideWhole(acks *Acks, link *Link) bool {
 	switch {
 	case !w.distributed || w.depth == 0:
-		if !slices.ContainsFunc(w.operators, func(n *dsl.Node) bool { return acks.Unfinished[n] }) {
+		if !acks.Overdue && !slices.ContainsFunc(w.operators, func(n *dsl.Node) bool { return acks.Unfinished[n] }) {
 			w.left = 0
 		} else if w.changed {
 			w.left = 1

@@ -60,6 +60,7 @@ func (ex *Execution) Run() {
 	for _, w := range ex.build.pollers {
 		ex.start(w.run)
 	}
+	ex.startInquiries()
 	if ex.Link != nil {
 		ex.start(ex.Link.run)
 	}
@@ -123,6 +124,7 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			return err
 		}
 	}
+	ex.prepareInquiries(splits)
 	ex.build.time.track(ex.splits)
 	ex.build.env.Quiet.resume(ex.build.env.Shard, ex.build.time.sources)
 	scans := ex.build.newKeyScans()
@@ -229,6 +231,7 @@ func (ex *Execution) BeginBarrier(e *Epoch) {
 	acks.EndFlush = e.EndFlush
 	ex.build.stirred.on.Store(false) // now, since a split reads on as soon as it has reported
 	ex.readClock(e)
+	e.inquiry = ex.newEpochInquiry(e)
 	if acks.splits = len(ex.splits); acks.splits == 0 {
 		close(acks.splitsComplete)
 	}
@@ -337,7 +340,8 @@ func (ex *Execution) CaughtUp(sink *dsl.Node, acks *Acks) bool {
 		return false
 	}
 	before := plan.UpstreamOf(ex.build.env.Plan.Graph, []*dsl.Node{sink})
-	if ex.clockIsBehind(before) {
+	holdsRows := func(t *task) bool { return !t.held.loaded() && slices.Contains(before, t.node) }
+	if ex.clockIsBehind(before) || slices.ContainsFunc(ex.tasks, holdsRows) {
 		return false
 	}
 	return !slices.ContainsFunc(acks.Splits, func(r SplitReport) bool { return !r.Loaded && slices.Contains(before, r.Node) })

@@ -27,23 +27,24 @@ import (
 type Builder struct {
 	began int64 // when the execution began, in microseconds; no reader was opened earlier
 
-	calls    context.Context // for operators that call a service; see connect
-	env      Env
-	ctx      context.Context // the execution's
-	stages   map[*dsl.Node]*stage
-	inboxes  *exchange.Budget // the memory budget that all inboxes share
-	pause    *pause           // held while no split may read; see source_pause.go
-	throttle *pause           // see Execution.Throttle
-	spilled  atomic.Bool      // some task's state has outgrown memory; see eventtime.Memory
-	time     *sharedTime
-	arrival  *arrivalClock
-	link     *Link // nil unless the pipeline is distributed
-	closers  []func() error
-	readers  findingReaders
-	empty    *emptyRows
-	input    *epochInput // of the open epoch
-	pace     pace
-	code     map[*stopwatch.Account]*dsl.Node // see codeAccounts
+	calls     context.Context // for operators that call a service; see connect
+	env       Env
+	ctx       context.Context // the execution's
+	stages    map[*dsl.Node]*stage
+	inboxes   *exchange.Budget // the memory budget that all inboxes share
+	pause     *pause           // held while no split may read; see source_pause.go
+	throttle  *pause           // see Execution.Throttle
+	spilled   atomic.Bool      // some task's state has outgrown memory; see eventtime.Memory
+	time      *sharedTime
+	arrival   *arrivalClock
+	link      *Link // nil unless the pipeline is distributed
+	closers   []func() error
+	readers   findingReaders
+	empty     *emptyRows
+	input     *epochInput // of the open epoch
+	pace      pace
+	inquiries inquiries
+	code      map[*stopwatch.Account]*dsl.Node // see codeAccounts
 
 	hasOutput, hasCorrections outputFlag
 	stirred                   outputFlag // see Execution.Stirred
@@ -345,7 +346,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	} else if ok {
 		t.chain.versions = v
 	}
-	t.ownTable = b.newOwnTable(t)
+	t.held = b.newHeldRows(t, f)
 	t.chain.fails.waited = newWaitedRows(b.env.Plan, t)
 	t.clock.fragment, t.clock.bounded = f, b.env.Plan.Graph.Bounded()
 	b.closers = append(b.closers, t.op.Close)

@@ -92,7 +92,8 @@ type Link struct {
 	lastSent    lastBarrier         // its Fronts are nil before the first barrier
 	newest      map[*dsl.Node]int64 // by source, an upper bound for the event times that the tasks have received; nil if unknown
 	truncations []*truncation
-	asOf        *inputTimes // the times of the open epoch, or of the last epoch
+	asOf        *inputTimes   // the times of the open epoch, or of the last epoch
+	inquiry     *epochInquiry // likewise
 }
 
 // truncation is a table's truncation that a split of this shard waits for.
@@ -231,6 +232,8 @@ func (l *Link) passBarrier(e *Epoch) {
 	e.heard = l.input.Any
 	l.asOf = e.input
 	l.asOf.hear(l.hops, l.input.tallies)
+	l.inquiry = e.inquiry
+	l.inquiry.hear(l.hops, l.input.tallies)
 	for hop, in := range l.inlets {
 		if in.sender != nil {
 			_ = in.sender.Barrier(l.input.Fronts[hop].Loaded) // fails only with the execution
@@ -243,7 +246,7 @@ func (l *Link) passBarrier(e *Epoch) {
 // tasks. The caller adds its own flags.
 func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	b = l.currentBarrier()
-	b.Tallies = append(b.Tallies, l.asOf.tallies(l.hops)...)
+	b.Tallies = slices.Concat(b.Tallies, l.asOf.tallies(l.hops), l.inquiry.tallies(l.hops))
 	for hop, outlets := range l.outlets {
 		for _, o := range outlets {
 			if o.Truncation != nil {

@@ -35,6 +35,7 @@ type splitTask struct {
 	pause              *pause
 	throttle           *pause
 	arrival            *arrivalClock
+	begun              *atomic.Int64 // the number of the latest inquiry
 	epochFull          func() bool
 	siblings           int  // how many tasks read the source, including this task
 	bounded            bool // all sources of the pipeline are bounded
@@ -50,7 +51,8 @@ type splitTask struct {
 	reader       connectors.Reader
 	live         liveRead         // without positions
 	pending      *connectors.Read // read, but not delivered yet, as while the split is too far ahead
-	awaits       []*lookup        // the lookups whose tables must be loaded before it reads
+	awaits       []*lookup        // the lookups that can pause it
+	needs        int64            // the inquiry that its rows need; see epoch_inquiries.go
 	checks       *upstreamChecks  // nil if no upstream pipeline can have written its records
 	record       *recordColumns   // nil: all columns are the source's own
 	redriveQueue redriveQueue     // see failure_redrive.go
@@ -366,6 +368,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	if rows+len(rd.Errors) > 0 {
 		s.rows += counted
+		s.needs = s.begun.Load() + 1
 		s.dirty.Store(true)
 		if s.acknowledges {
 			s.requestBarrier()

@@ -37,6 +37,7 @@ type feedTask struct {
 	partial bool // its position lies within a transaction
 	changed bool // it has delivered changes since the last barrier
 	cut     bool // a barrier has already cut the transaction that it is in
+	hurried bool // see readLoop.hurry
 }
 
 // memberOriginals is the connector.OriginalReader of a member.
@@ -121,7 +122,7 @@ func (f *feedTask) step(ctx, readCtx context.Context) error {
 			return m.enterNext(ctx)
 		}
 	}
-	if !f.partial && f.whole.wanted.Load() {
+	if f.rests() {
 		f.awaitWholeEpoch(readCtx)
 		return nil
 	}
@@ -138,6 +139,9 @@ func (f *feedTask) step(ctx, readCtx context.Context) error {
 	}
 	return f.deliver(ctx, readCtx)
 }
+
+// rests reports whether the changefeed must wait for a whole epoch before it reads. f can be nil.
+func (f *feedTask) rests() bool { return f != nil && !f.partial && !f.hurried && f.whole.wanted.Load() }
 
 // confirm passes the last epoch's positions to the reader, once that epoch has committed.
 func (f *feedTask) confirm(ctx context.Context) error {

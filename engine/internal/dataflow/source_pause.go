@@ -69,6 +69,13 @@ func (p *pause) held() <-chan struct{} {
 	return nil
 }
 
+// heldOnce reports whether the pause has exactly one holder.
+func (p *pause) heldOnce() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.holders == 1
+}
+
 func (s *splitTask) paused() bool { return s.pause.held() != nil || s.throttle.held() != nil }
 
 // awaitUnpaused blocks while the splits are paused. It returns false if ctx ends first, or they are paused again.

@@ -21,7 +21,9 @@ type sourceTask interface {
 // readLoop runs a sourceTask. It handles barriers between reads, so an epoch holds exactly the rows before
 // its positions. A barrier interrupts a blocked read; the reader then resumes at the same row.
 type readLoop struct {
-	task sourceTask
+	task   sourceTask
+	splits []*splitTask // those that it reads
+	ends   *endReader   // nil unless a lookup needs their ends
 
 	mu        sync.Mutex
 	barrier   *barrierRequest    // guarded by mu
@@ -74,7 +76,7 @@ func (l *readLoop) run(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		if req != nil {
-			if err := l.task.finishTransaction(ctx); err != nil {
+			if err := l.stopAtBarrier(ctx, req); err != nil {
 				return err
 			}
 			if err := l.task.endEpoch(req); err != nil {

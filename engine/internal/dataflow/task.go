@@ -87,7 +87,7 @@ type task struct {
 	afterTable  int           // how many stream rows have had to wait for the senders in ended
 	lateChanges lateChanges
 	load        loadProgress
-	ownTable    *ownTable
+	held        *heldRows
 	sweeps      sweeps
 }
 
@@ -321,8 +321,9 @@ func (t *task) report(req *barrierRequest) error {
 	}
 	t.oldRows.report(t.chain.reportLoss)
 	t.passAsOf(req.epoch.input)
+	t.passInquiry(req.epoch.inquiry)
 	t.chain.owesRows = t.node.Table != nil && t.steps.flushing
-	t.chain.loaded = t.load.loadedIn(req.epoch) && t.ownTable.loaded() && !t.steps.unfinished && !t.clock.behind
+	t.chain.loaded = t.load.loadedIn(req.epoch) && t.held.loaded() && !t.steps.unfinished && !t.clock.behind
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}
@@ -339,7 +340,7 @@ func (t *task) report(req *barrierRequest) error {
 	if err != nil {
 		return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
 	}
-	report.sweeping, report.waiting = t.updateMigration() || t.state.Sweeping() || t.byWindow.sweeping(), t.awaitsEpochs()
+	report.sweeping, report.held = t.updateMigration() || t.state.Sweeping() || t.byWindow.sweeping(), t.reportHeldRows(req.epoch)
 	t.reported = req.epoch
 	req.acks.task(report)
 	return nil

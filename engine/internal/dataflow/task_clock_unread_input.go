@@ -206,8 +206,8 @@ func (t *task) passAsOf(in *inputTimes) {
 	case t.clock.bounded: // a lookup may wait for the end-of-input flush, in which the clock stands
 	case t.load.awaiting:
 		asOf = 0
-	case t.ownTable != nil:
-		asOf = min(asOf, t.ownTable.due.asOf)
+	case t.held != nil:
+		asOf = min(asOf, t.held.due.asOf)
 	}
 	in.send(t.clock.fragment, asOf)
 }

@@ -2,8 +2,8 @@ package dataflow
 
 import (
 	"context"
-	"slices"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -21,7 +21,7 @@ import (
 //  4. To keep those rows few, the stream's sources pause meanwhile. They continue if the table needs that: if they feed an
 //     awaited table too, or the table waits for the end-of-input flush.
 //
-// The rows of a stream that feeds its own table also wait afterwards; see task_lookup_own_table.go.
+// If the table can change, rows also wait afterwards; see task_lookup_held_rows.go.
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {
@@ -36,14 +36,15 @@ type loadProgress struct {
 
 // lookup is what the tasks of a lookup share with the splits that wait for it.
 type lookup struct {
-	loaded chan struct{} // closed once the table is loaded
-	once   sync.Once
+	pause  // held until the table is loaded, and while a task's rows have waited long
+	loaded sync.Once
 }
 
 // prepareLoading sets up the tasks of an operator, before their senders are registered.
 func (b *Builder) prepareLoading(n *dsl.Node, st *stage) {
 	if n.Op.Lookup {
-		st.lookup = &lookup{loaded: make(chan struct{})}
+		st.lookup = &lookup{}
+		st.lookup.hold()
 	}
 	for _, t := range st.tasks {
 		t.load = loadProgress{unloaded: map[int]bool{}, untilEndFlush: b.env.Plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
@@ -75,7 +76,7 @@ func (t *task) senderLoaded(sender int) {
 // checkLoaded ends a lookup's wait if its table is loaded.
 func (t *task) checkLoaded() {
 	if l := t.load.lookup; l != nil && t.load.tableSenders == 0 {
-		l.once.Do(func() { close(l.loaded) })
+		l.loaded.Do(l.release)
 		t.load.ready = true
 	}
 }
@@ -83,23 +84,29 @@ func (t *task) checkLoaded() {
 // KeepWaiting makes a lookup store the rows of its stream, and join none. It is called before Run.
 func (ex *Execution) KeepWaiting(n *dsl.Node) {
 	st := ex.build.stages[n]
-	st.lookup.once.Do(func() { close(st.lookup.loaded) }) // so that no source pauses for it
+	st.lookup.loaded.Do(st.lookup.release) // so that no source pauses for it
 	for _, t := range st.tasks {
 		t.load.tableSenders++
 	}
 }
 
-// awaitTables blocks until the tables that the split pauses for are loaded, and reports whether
-// they are. It returns early if ctx ends.
+// awaitTables blocks while a lookup pauses the split. It returns false if ctx ends first.
 func (s *splitTask) awaitTables(ctx context.Context) bool {
-	for len(s.awaits) > 0 {
+	for _, l := range s.awaits {
+		over := l.held()
+		if over == nil {
+			continue
+		}
+		if s.chain.loaded { // its silence is not its producer's
+			s.endIdleness()
+			defer s.skipPause(time.Now())
+		}
 		s.chain.stopwatch.Set(stopwatch.Idle)
 		if !s.drained.Swap(true) { // the epoch must not wait for its rows
 			s.wakeup.Notify()
 		}
 		select {
-		case <-s.awaits[0].loaded:
-			s.awaits = slices.Delete(s.awaits, 0, 1)
+		case <-over:
 			s.drained.Store(false)
 		case <-ctx.Done():
 			return false

@@ -46,7 +46,7 @@ type steps struct {
 	repeat     timeCall // the call that the operator has not finished
 	unfinished bool     // the task has steps left, and holds the pause
 	flushing   bool     // the last call of FlushEpoch was unfinished
-	behind     bool     // its rows wait for the steps of another operator; see task_lookup_own_table.go
+	behind     bool     // its rows wait for the steps of another operator; see task_lookup_held_rows.go
 	spent      bool     // the open epoch has had its step
 	pause      *pause
 	throttle   *pause
@@ -100,8 +100,8 @@ func (t *task) nextCall() timeCall {
 		return timeCall{tablesCall, min(t.tables.min, t.tablesLimit)}
 	case t.load.awaiting && t.load.ready:
 		return timeCall{kind: loadedCall}
-	case t.ownTable.rowsDue():
-		return timeCall{heldRowsCall, t.ownTable.due.end}
+	case t.held.rowsDue():
+		return timeCall{heldRowsCall, t.held.due.end}
 	case !t.load.awaiting && w == columnar.MaxTime && t.highest > t.steps.watermark:
 		return timeCall{watermarkCall, t.highest}
 	case !t.load.awaiting && w > t.steps.watermark:
@@ -111,7 +111,7 @@ func (t *task) nextCall() timeCall {
 }
 
 // dueWatermark returns the watermark that the operator can be given.
-func (t *task) dueWatermark() int64 { return min(t.min.min, t.limit, t.ownTable.watermark()) }
+func (t *task) dueWatermark() int64 { return min(t.min.min, t.limit, t.held.watermark()) }
 
 func (t *task) makeCall(c timeCall) (err error) {
 	t.announceWatermark()
@@ -127,8 +127,8 @@ func (t *task) makeCall(c timeCall) (err error) {
 		err = t.try(c, func() error { return t.load.loader.TableLoaded(t.out) })
 		t.load.awaiting = false
 	case heldRowsCall:
-		err = t.try(c, func() error { return t.ownTable.holder.JoinHeld(c.at, t.out) })
-		t.ownTable.joined = c.at
+		err = t.try(c, func() error { return t.held.holder.JoinHeld(c.at, t.out) })
+		t.held.joined = c.at
 	default:
 		err = t.advance(c.at)
 	}

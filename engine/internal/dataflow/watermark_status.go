@@ -68,7 +68,9 @@ func (t *sharedTask) addSplits(status *eventtime.SourceStatus) {
 // WatermarkStatus returns the status that a complete barrier has collected, and adds the watermarks that waiting results need.
 func (ex *Execution) WatermarkStatus(acks *Acks) monitor.WatermarkStatus {
 	status := acks.WatermarkStatus
-	status.Clocks = ex.clockWaits()
+	for source, w := range ex.clockWaits() {
+		status.AddClock(source, w)
+	}
 	for _, f := range ex.build.env.Plan.Stages {
 		due, waits := acks.Due[f.Head]
 		if !waits || due == columnar.MinTime { // the operator cannot tell when a result is due

@@ -35,7 +35,7 @@ const (
 	Draining                     // the shard has stopped reading sources for a change of layout, and the others should too
 	Quiet                        // the shard is draining, and has sent nothing new
 	Ticking                      // the shard's watermarks may follow the clock without a further barrier
-	Recounting                   // the shard has restarted, so rows that wait for a lookup's table count their epochs again
+	Recounting                   // rows wait for a lookup's table for longer than usual, so whole epochs are counted again
 )
 
 // Front is the progress of the senders of a hop: their least watermark, and whether all have loaded their sources.

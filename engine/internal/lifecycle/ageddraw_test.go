@@ -113,9 +113,9 @@ func (d *lifeDrawer) newParts(first bool) (parts []part) {
 		return append(parts, d.newPart(join{on: on, keep: pick(d.drawer, "inner", "left"), prefix: "r_", regular: true}, streamPort, filtered))
 	case from == tablePort: // the join would go by time
 	case kind == 7:
-		return append(parts, d.newPart(join{on: on, keep: "left", prefix: "r_"}, probesPort, filtered))
+		return append(parts, d.newPart(join{on: on, keep: "left", prefix: "r_", lookup: true}, probesPort, filtered))
 	case slices.Equal(d.file.part(from).from, []string{streamPort}):
-		return []part{d.newPart(join{on: on, keep: "inner", prefix: "r_"}, streamPort, from)}
+		return []part{d.newPart(join{on: on, keep: "inner", prefix: "r_", lookup: true}, streamPort, from)}
 	}
 	panic(undetermined("the operator does not suit its input"))
 }

@@ -17,6 +17,7 @@ type join struct {
 	where        *[2]string // a left column that must not exceed a right one
 	lateness     int64
 	regular      bool
+	lookup       bool
 	endless      bool   // the pipeline never reaches the end of its input
 	side         string // the column that names the inputs of a result, if it has one
 }
@@ -31,6 +32,9 @@ func (j join) String() string {
 	}
 	if j.regular {
 		s += ", regular: true"
+	}
+	if j.lookup {
+		s += ", lookup: true"
 	}
 	if j.lateness > 0 {
 		s += ", lateness: " + duration(j.lateness)

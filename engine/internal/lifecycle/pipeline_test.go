@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testkit/upgradesteps"
 )
 
 // A pipeline holds every version of a pipeline file. Edits are numbered from 1, and each node
@@ -190,7 +191,16 @@ func (p pipeline) String() string {
 	if p.maxSkew > 0 {
 		options += ", max_skew: " + duration(p.maxSkew)
 	}
-	return fmt.Sprintf("pipeline: p\noptions: {%s}\n%s", options, cmp.Or(p.text, "sources:\n"+sources+operators+"sinks:\n"+sinks))
+	file := fmt.Sprintf("pipeline: p\noptions: {%s}\n%s", options, cmp.Or(p.text, "sources:\n"+sources+operators+"sinks:\n"+sinks))
+	return withLookups(file)
+}
+
+// withLookups states each lookup of a file. An edit upstream can make a join a lookup, so a drawn join cannot know.
+func withLookups(file string) string {
+	if !strings.Contains(file, "join:") {
+		return file
+	}
+	return must(upgradesteps.Apply(upgradesteps.Latest, file))
 }
 
 func (p pipeline) parse() (*dsl.Graph, error) {

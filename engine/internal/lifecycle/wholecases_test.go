@@ -83,7 +83,7 @@ func TestTransactionBeyondMaxBacklogArrivesInParts(t *testing.T) {
 func TestNoMemberPausesAlone(t *testing.T) {
 	lookup := bankQuery{"known", "known", `
   held: {from: accounts, aggregate: {by: k, compute: {n: count()}}}
-  known: {from: {left: history, right: held}, join: {on: k, keep: unmatched, where: n < 0}}`, copyOf("history").answer}
+  known: {from: {left: history, right: held}, join: {on: k, lookup: true, keep: unmatched, where: n < 0}}`, copyOf("history").answer}
 	inBank(t, 1, 1, []bankQuery{lookup}, func(b *banking) {
 		b.pipeline.maxSkew = 1e6
 		b.bank.commit(b.transfers(20)...)

@@ -156,7 +156,7 @@ func (p *Peers) SendBarrier(ctx context.Context, link *dataflow.Link, acks *data
 	}
 	for flag, set := range map[exchange.Flags]bool{
 		exchange.Unfinished: unfinished, exchange.Throttled: throttled, exchange.Crowded: c.Crowded,
-		exchange.Draining: p.draining, exchange.Quiet: quiet, exchange.Recounting: p.resumed && acks.Waiting,
+		exchange.Draining: p.draining, exchange.Quiet: quiet, exchange.Recounting: p.resumed && acks.Waiting || acks.Overdue,
 	} {
 		if set {
 			b.Flags |= flag

@@ -45,6 +45,9 @@ func (f WatermarkStatus) delays(now time.Time) (all []Delay) {
 	for source, w := range f.Clocks {
 		if waited := now.Sub(w.Since); waited >= eventtime.ShortestDelay {
 			reason := fmt.Sprintf("source %s, which has unread rows or is out of reach, so now() stays behind", source)
+			if w.Lookup {
+				reason = fmt.Sprintf("source %s, which has unread rows or is out of reach, and feeds the lookup's table", source)
+			}
 			all = append(all, Delay{Source: source, Operator: w.Operator, Cause: "backlog", For: waited, Reason: reason, Fix: "they follow as it is read"})
 		}
 	}

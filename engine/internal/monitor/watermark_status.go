@@ -20,7 +20,8 @@ type WatermarkStatus struct {
 	Sources map[string]eventtime.SourceStatus `json:"sources,omitempty"`
 	// Transactions holds, by source, the oldest open transaction that blocks the source from reading further.
 	Transactions map[string]connector.OpenTransaction `json:"transactions,omitempty"`
-	// Clocks holds, by source, a filter whose now() cannot advance until that source has read its backlog.
+	// Clocks holds, by source, a filter whose now() cannot advance, or a lookup that cannot join, until that source has read
+	// its backlog.
 	Clocks map[string]ClockWait `json:"clocks,omitempty"`
 }
 
@@ -28,6 +29,7 @@ type WatermarkStatus struct {
 type ClockWait struct {
 	Operator string    `json:"operator"`
 	Since    time.Time `json:"since"`
+	Lookup   bool      `json:"lookup,omitempty"` // the operator's rows wait instead, for its table
 }
 
 // Need is the watermark that a source must reach for an operator's next result.
@@ -47,6 +49,16 @@ func (f *WatermarkStatus) Add(source string, s eventtime.SourceStatus) {
 		s = s.With(o)
 	}
 	f.Sources[source] = s
+}
+
+// AddClock records a wait for a source, unless an earlier one is known.
+func (f *WatermarkStatus) AddClock(source string, w ClockWait) {
+	if f.Clocks == nil {
+		f.Clocks = map[string]ClockWait{}
+	}
+	if o, known := f.Clocks[source]; !known || w.Since.Before(o.Since) {
+		f.Clocks[source] = w
+	}
 }
 
 // with returns the combined status of two sets of shards. It modifies neither.

@@ -41,6 +41,11 @@ func (p *Plan) LastWindows() (w LastWindows, ok bool) {
 	return w, w.Corrected || len(w.Final) > 0
 }
 
+// HasFinalFixedWindows reports whether an operator emits only when its watermark passes the end of a fixed window.
+func HasFinalFixedWindows(n *dsl.Node) bool {
+	return n.Op.Timing != nil && n.Op.Timing.Grid != "" && n.Table == nil
+}
+
 // addInputs adds the windows before a node, and reports whether all its input comes from them.
 func (w *LastWindows) addInputs(to *dsl.Node, seen map[*dsl.Node]bool) bool {
 	for _, e := range slices.Concat(to.Inputs...) {
@@ -54,7 +59,7 @@ func (w *LastWindows) addInputs(to *dsl.Node, seen map[*dsl.Node]bool) bool {
 			return false
 		case n.Op.Corrected != nil:
 			w.Corrected = true
-		case n.Op.Timing != nil && n.Op.Timing.Grid != "" && n.Table == nil:
+		case HasFinalFixedWindows(n):
 			w.Final = append(w.Final, n)
 		case EmitsByWatermark(n) || n.Op.Expires || !w.addInputs(n, seen):
 			return false

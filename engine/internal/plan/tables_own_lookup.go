@@ -30,7 +30,43 @@ func (p *Plan) OwnTablePath(n *dsl.Node) (OwnTablePath, bool) {
 	return path, found
 }
 
-func (p *Plan) addOwnTable(lookup *dsl.Node) {
+// LookupSources returns the sources of a lookup join's stream, and those sources of its table that keep changing. Both are nil
+// for any other node.
+func (p *Plan) LookupSources(n *dsl.Node) (streams, tables []*dsl.Node) {
+	if n.Op == nil || !n.Op.Lookup {
+		return nil, nil
+	}
+	stream, table := p.feedingLookup(n)
+	for _, f := range p.Sources {
+		if stream[f.Head] {
+			streams = append(streams, f.Head)
+		}
+		if table[f.Head] && f.Head.KeepsChanging() {
+			tables = append(tables, f.Head)
+		}
+	}
+	return streams, tables
+}
+
+// IsLookedUp reports whether a source keeps changing the table of a lookup join.
+func (p *Plan) IsLookedUp(source *dsl.Node) bool {
+	return slices.ContainsFunc(p.Stages, func(f *Fragment) bool {
+		_, tables := p.LookupSources(f.Head)
+		return slices.Contains(tables, source)
+	})
+}
+
+// AwaitsOtherSources reports whether a lookup join's table has a changing source that is not read in order with its stream, as
+// the members of one changefeed are.
+func (p *Plan) AwaitsOtherSources(n *dsl.Node) bool {
+	streams, tables := p.LookupSources(n)
+	return len(tables) > 0 && !slices.ContainsFunc(p.Graph.Changefeeds(), func(feed dsl.Changefeed) bool {
+		return !slices.ContainsFunc(slices.Concat(streams, tables), func(m *dsl.Node) bool { return !slices.Contains(feed.Members, m) })
+	})
+}
+
+// feedingLookup returns the nodes upstream of each input of a lookup join.
+func (p *Plan) feedingLookup(lookup *dsl.Node) (stream, table map[*dsl.Node]bool) {
 	var streams, tables []*dsl.Node
 	for i, edges := range lookup.Inputs {
 		for _, e := range edges {
@@ -41,7 +77,11 @@ func (p *Plan) addOwnTable(lookup *dsl.Node) {
 			}
 		}
 	}
-	stream, table := Feeding(p.Graph, streams...), Feeding(p.Graph, tables...)
+	return Feeding(p.Graph, streams...), Feeding(p.Graph, tables...)
+}
+
+func (p *Plan) addOwnTable(lookup *dsl.Node) {
+	stream, table := p.feedingLookup(lookup)
 	shared := slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Source || !stream[n] || !table[n] })
 	if len(shared) == 0 {
 		return

@@ -161,7 +161,7 @@ func (r *rewindPoints) Committed(_ context.Context, e *commit.Epoch) error {
 	}
 	r.advanceEnds()
 	waits := slices.ContainsFunc(r.Plan.Stages, func(f *plan.Fragment) bool { return isLookup(f) && !e.Acks.Reached[f.Head].Loaded })
-	if e.Kind != commit.Tasks || e.Tentative || e.Acks.Waiting || waits {
+	if e.Kind != commit.Tasks || e.Tentative || e.Acks.Holding || waits {
 		r.open = nil
 		return nil
 	}

@@ -32,7 +32,7 @@ func (s *Shard) roundInterval() time.Duration {
 // withPacer lets the pacer hold a source's fetches, unless something other than a commit waits for the source: bounded
 // input should end soon, rows wait for the table that they are joined with, and senders wait for room in an intake.
 func (s *Shard) withPacer(env connectors.Env, n *dsl.Node) connectors.Env {
-	if n.Source.Bounded || n.Source.Intake != nil || s.Plan.Tables[n] {
+	if n.Source.Bounded || n.Source.Intake != nil || s.Plan.Tables[n] || s.Plan.IsLookedUp(n) {
 		return env
 	}
 	return env.WithService(s.pacer)

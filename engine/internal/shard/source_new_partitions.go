@@ -17,7 +17,8 @@ import (
 // Producers use a new partition at once, and its split starts at the committed watermark of the other splits. So a
 // watermark that was reached after the partition was added must not be committed. An epoch therefore counts its topics'
 // partitions after it has read its rows, and before it commits. If a topic has grown, the epoch is aborted, and runs
-// again with the new partitions. A new topic that a pattern matches is treated alike.
+// again with the new partitions. A new topic that a pattern matches is treated alike. Likewise, a lookup must not
+// commit a result without the rows that its table has in a new partition.
 //
 // A pipeline without input rarely commits, so it rarely pays for this check.
 
@@ -31,11 +32,9 @@ type discovery struct {
 func newDiscovery(p *plan.Plan, listed Splits) discovery {
 	d := discovery{listedAt: time.Now(), confirmed: Splits{}}
 	usesTime := func(n *dsl.Node) bool { return n.EventTime != nil || n.Op != nil && n.Op.ReadsClock }
-	if !slices.ContainsFunc(p.Graph.Nodes, usesTime) {
-		return d
-	}
+	timed := slices.ContainsFunc(p.Graph.Nodes, usesTime)
 	for n, splits := range listed {
-		if p.SourceTopics(n) != "" && !plan.HasIntake(n) && !n.Source.Bounded {
+		if (timed || p.IsLookedUp(n)) && p.SourceTopics(n) != "" && !plan.HasIntake(n) && !n.Source.Bounded {
 			d.confirmed[n] = splits
 		}
 	}

@@ -35,6 +35,9 @@ type backfill struct {
 // The backfill also collects the tables for the refreshes in collecting. The caller must discard its state.
 func openBackfill(ctx context.Context, s *shard.Shard, w *Work, planned *backfillPlan, collecting []*refresh) (*backfill, error) {
 	graph := planned.graph
+	if err := w.checkWaitingRows(ctx, s, graph); err != nil {
+		return nil, err
+	}
 	scans, err := w.listState(ctx, s, graph)
 	if err != nil {
 		return nil, err

@@ -137,25 +137,25 @@ func TestBackfillReplaysOnlyWhatNoStateHas(t *testing.T) {
 			operators: suppliedTotals + "best: {from: totals, top: {rows: 3, order: total}}", rebuilt: "totals best", want: "replay sales"},
 
 		"a new lookup": {
-			operators: suppliedTotals + "«|j: {from: {left: visits, right: totals}, join: {on: shop}}»", rebuilt: "j", want: "scan totals"},
+			operators: suppliedTotals + "«|j: {from: {left: visits, right: totals}, join: {on: shop, lookup: true}}»", rebuilt: "j", want: "scan totals"},
 		"a lookup keeps the rows that wait": {
-			operators: suppliedTotals + "some: {from: totals, filter: total > «0|1»}\nj: {from: {left: visits, right: some}, join: {on: shop}}",
+			operators: suppliedTotals + "some: {from: totals, filter: total > «0|1»}\nj: {from: {left: visits, right: some}, join: {on: shop, lookup: true}}",
 			rebuilt:   "j", want: "rows in j, scan totals"},
 		"a lookup whose results are needed": {
-			operators: suppliedTotals + "j: {from: {left: visits, right: totals}, join: {on: shop}}\nn: {from: j, aggregate: {compute: {n: sum(total)}}}",
+			operators: suppliedTotals + "j: {from: {left: visits, right: totals}, join: {on: shop, lookup: true}}\nn: {from: j, aggregate: {compute: {n: sum(total)}}}",
 			rebuilt:   "n", want: "replay visits, scan totals"},
 
 		"a table that only a join stores": {
-			operators: "j: {from: {left: visits, right: shops}, join: {on: shop}}\n«|n: {from: shops, aggregate: {compute: {n: count()}}}»",
+			operators: "j: {from: {left: visits, right: shops}, join: {on: shop, lookup: true}}\n«|n: {from: shops, aggregate: {compute: {n: count()}}}»",
 			rebuilt:   "shops.table n", want: "rows in j"},
 		"the same after an earlier release": {
-			operators: "j: {from: {left: visits, right: shops}, join: {on: shop}}\n«|n: {from: shops, aggregate: {compute: {n: count()}}}»",
+			operators: "j: {from: {left: visits, right: shops}, join: {on: shop, lookup: true}}\n«|n: {from: shops, aggregate: {compute: {n: count()}}}»",
 			rebuilt:   "shops.table n", released: true, want: "rows in j"},
 		"a filter is put before that join": {
-			operators: "«|some: {from: shops, filter: city != ''}»\nj: {from: {left: visits, right: «shops|some»}, join: {on: shop}}",
+			operators: "«|some: {from: shops, filter: city != ''}»\nj: {from: {left: visits, right: «shops|some»}, join: {on: shop, lookup: true}}",
 			rebuilt:   "j", want: "rows in j, rows in j"},
 		"the join has only some of its rows": {
-			operators: "some: {from: shops, filter: city != '«a|b»'}\nj: {from: {left: visits, right: some}, join: {on: shop}}",
+			operators: "some: {from: shops, filter: city != '«a|b»'}\nj: {from: {left: visits, right: some}, join: {on: shop, lookup: true}}",
 			rebuilt:   "j", want: "replay shops, rows in j"},
 		"a join by time replays the versions": {
 			operators: "n: {from: shops, aggregate: {compute: {n: count()}}}\n«|j: {from: {left: sales, right: shops}, join: {on: shop}}»",
@@ -164,7 +164,7 @@ func TestBackfillReplaysOnlyWhatNoStateHas(t *testing.T) {
 			operators: "n: {from: stores, aggregate: {compute: {n: count()}}}\n«|j: {from: {left: sales, right: stores}, join: {on: shop}}»",
 			rebuilt:   "j", want: "replay sales, scan stores.table"},
 		"a snapshot serves every holder": {
-			operators: "n: {from: stores, aggregate: {compute: {n: count()}}}\nj: {from: {left: visits, right: stores}, join: {on: shop}}",
+			operators: "n: {from: stores, aggregate: {compute: {n: count()}}}\nj: {from: {left: visits, right: stores}, join: {on: shop, lookup: true}}",
 			rebuilt:   "stores.table n", reloaded: "j", want: "replay stores", withGaps: "replay stores"},
 
 		"a new reader of early results": {

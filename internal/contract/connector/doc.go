@@ -17,6 +17,7 @@
 //   - Before it opens a split: [Marker].
 //   - When it gives the splits to tasks: [SharingSource]. While those tasks run: [LiveSource].
 //   - While the pipeline that writes a topic holds back the watermark: [WatermarkSource].
+//   - After a lookup's stream has had rows, also on the reader of a changefeed: [EndFinder].
 //   - After it has measured the lag: [TransactionReporter].
 //   - To replay dead letters: [RedecodingSource].
 //   - When the worker becomes a standby: [StandbySource].

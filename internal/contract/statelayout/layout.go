@@ -66,7 +66,7 @@ type Layout struct {
 	Bounds []ClockBound `json:"bounds,omitempty"` // the other terms of a ClockFilter
 	Steps  []Step       `json:"steps,omitempty"`  // of a Match
 
-	Lookup   bool `json:"lookup,omitzero"`    // an IndexedJoin joins with what the table holds at that moment
+	Lookup   bool `json:"lookup,omitzero"`    // the join takes the current rows, where its Kind does not tell
 	ByCommit bool `json:"by_commit,omitzero"` // a stream is joined with a table as of each row's commit
 	ByClock  bool `json:"by_clock,omitzero"`  // a Keyed operator has no event time, so no rows wait
 

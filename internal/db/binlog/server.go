@@ -148,6 +148,15 @@ func (s *Server) readHistory(ctx context.Context, conn *mysqlconn.Conn) error {
 		parseSpans(later[1], func(p span) { s.history = append(s.history, p.GTID) }))
 }
 
+// Executed returns Server.Executed with a single query.
+func Executed(ctx context.Context, conn *mysqlconn.Conn) (set Set, err error) {
+	row, err := conn.Row(ctx, "SELECT "+either(conn, "@@global.gtid_executed", "@@gtid_binlog_pos"))
+	if err == nil {
+		err = parseSpans(row[0], set.add)
+	}
+	return set, err
+}
+
 // Shared returns the part of a set that is in the server's history. A promoted replica of MariaDB reuses the numbers
 // of transactions that it never got, but with its own server ID; those do not count.
 func (s *Server) Shared(set Set) (shared Set) {

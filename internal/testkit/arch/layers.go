@@ -98,6 +98,7 @@ var Layers = []Placement{
 	{"engine/internal/tablerows", 62},
 
 	// What the contracts are for: verbs.
+	{"internal/testkit/upgradesteps", 63},
 	{"connectors/builtin", 62},
 	{"connectors/*", 60},
 	{"internal/schemas/registryclient", 60},

@@ -4,6 +4,7 @@ package upgradesteps
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -12,6 +13,11 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	_ "github.com/millrace/millrace/connectors/builtin"
+	"github.com/millrace/millrace/dsl"
+	_ "github.com/millrace/millrace/operators/builtin"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // Latest names the last release. Its files already state the options of event time and `changes` that all earlier releases supplied.
@@ -26,6 +32,10 @@ type insertion struct {
 // Apply returns a release's pipeline file after the steps of all later releases. It only inserts text, so that tests can
 // edit the result as they would the original.
 func Apply(release, pipeline string) (string, error) {
+	return apply(release, "pipeline.yaml", pipeline)
+}
+
+func apply(release, path, pipeline string) (string, error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(pipeline), &document); err != nil || len(document.Content) == 0 {
 		return pipeline, err
@@ -36,13 +46,21 @@ func Apply(release, pipeline string) (string, error) {
 			all = slices.Concat(all, stepsOf(sources.Content[i]), changesOf(sources.Content[i], sources))
 		}
 	}
+	pipeline = insert(pipeline, all)
+	if err := yaml.Unmarshal([]byte(pipeline), &document); err != nil {
+		return "", err
+	}
+	return insert(pipeline, lookupsOf(path, pipeline, value(document.Content[0], "operators"))), nil
+}
+
+func insert(pipeline string, all []insertion) string {
 	slices.SortFunc(all, func(a, b insertion) int { return cmp.Or(b.line-a.line, b.column-a.column) })
 	lines := strings.Split(pipeline, "\n")
 	for _, in := range all {
 		line := []rune(lines[in.line-1])
 		lines[in.line-1] = string(line[:in.column-1]) + in.text + string(line[in.column-1:])
 	}
-	return strings.Join(lines, "\n"), nil
+	return strings.Join(lines, "\n")
 }
 
 // ApplyToFiles rewrites a release's files in a directory that match any of the patterns.
@@ -66,11 +84,24 @@ func applyToFile(release, path string) error {
 	if err != nil {
 		return err
 	}
-	upgraded, err := Apply(release, string(text))
+	upgraded, err := apply(release, path, string(text))
 	if err != nil {
 		return err
 	}
 	return os.WriteFile(path, []byte(upgraded), 0o644)
+}
+
+// lookupsOf returns the `lookup: true` of each join for which lint asks. Only planning can tell streams from tables.
+func lookupsOf(path, pipeline string, operators *yaml.Node) (all []insertion) {
+	_, err := dsl.Parse(path, []byte(pipeline), dsl.Catalog{ReadFile: dsl.ReadFile})
+	faults, _ := errors.AsType[spec.Errors](err)
+	for i := 1; operators != nil && i < len(operators.Content); i += 2 {
+		name := operators.Content[i-1].Value
+		if slices.ContainsFunc(faults, func(e *spec.Error) bool { return e.Rule == "join-kind" && strings.HasPrefix(e.Msg, name+" ") }) {
+			all = append(all, prepend(value(operators.Content[i], "join"), "lookup: true"))
+		}
+	}
+	return all
 }
 
 // changesOf returns the `changes: inserts` that a stream of a database or of polls lacks.

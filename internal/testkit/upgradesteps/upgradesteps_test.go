@@ -1,6 +1,9 @@
 package upgradesteps
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestApplyStatesTheFormerDefaults(t *testing.T) {
 	got, err := Apply("v0.3.0", `sources:
@@ -53,6 +56,24 @@ func TestApplyStatesTheFormerDefaults(t *testing.T) {
 func TestApplyKeepsTheCorrectedWindowsOfTheLatestRelease(t *testing.T) {
 	const pipeline = "sources:\n  short: {topic: a, event_time: at}\n"
 	if got, err := Apply(Latest, pipeline); got != pipeline || err != nil {
+		t.Errorf("got %v and\n%s", err, got)
+	}
+}
+
+func TestApplyStatesLookupsInTablesThatCanChange(t *testing.T) {
+	const pipeline = `pipeline: p
+sources:
+  orders: {topic: orders, schema: {user: int64}}
+  users: {topic: users, schema: {user: int64, name: string}, table: user}
+  cities: {file: cities.csv, schema: {name: string, city: string}, table: name}
+operators:
+  named: {from: {left: orders, right: users}, join: {on: user}}
+  placed: {from: {left: named, right: cities}, join: {on: name}}
+sinks:
+  out: {from: placed, topic: out}
+`
+	want := strings.Replace(pipeline, "{on: user}", "{lookup: true, on: user}", 1)
+	if got, err := Apply(Latest, pipeline); got != want || err != nil {
 		t.Errorf("got %v and\n%s", err, got)
 	}
 }

@@ -6,7 +6,7 @@ sources:
 operators:
   with_user: {from: {left: orders, right: users}, join: {on: {left: user, right: id}}}
   countries: {from: with_user, drop: [user]}
-  routed: {from: {left: parcels, right: countries}, join: {on: {left: order, right: id}, keep: left}}
+  routed: {from: {left: parcels, right: countries}, join: {on: {left: order, right: id}, lookup: true, keep: left}}
   last_seen: {from: routed, table: {key: order}}
 sinks:
   tracking: {from: last_seen, topic: tracking}

@@ -51,6 +51,7 @@ var joinSpec = &operators.Spec{
 			{Name: "after", Type: spec.Duration, Min: "0s", Doc: "how much later the right row may be; 0s if only `before` is set", Example: "1h"},
 		}},
 		{Name: "regular", Type: spec.Boolean, Default: "false", Doc: "keeps a stream's rows forever and joins them regardless of time, as the rows of two tables always are"},
+		{Name: "lookup", Type: spec.Boolean, Default: "false", Doc: "joins each row of a stream once, with the table's current rows"},
 		{Name: "where", Type: spec.Expr, Doc: "a further condition that a pair must satisfy to be a match, over the columns of both sides", Example: "at <= offer_until"},
 		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull, keepMatched, keepUnmatched}, Default: keepInner,
 			Doc: "the join type: which side's unmatched rows are emitted too; or, instead of pairs, the left rows that have a match or have none"},
@@ -66,8 +67,15 @@ var joinSpec = &operators.Spec{
 }
 
 func planJoin(in operators.PlanInput) (*operators.Plan, error) {
+	lookup, regular := in.Config.Get("lookup"), in.Config.Get("regular").Bool
 	switch left, right := in.Tables[0] != nil, in.Tables[1] != nil; {
-	case left && right || in.Config.Get("regular").Bool:
+	case lookup.Bool && regular:
+		return nil, spec.Errorf(lookup.Pos, "join-kind", "set either lookup or regular")
+	case lookup.Bool && left == right:
+		e := spec.Errorf(lookup.Pos, "join-kind", "a lookup needs a stream and a table")
+		e.Hint = "remove lookup"
+		return nil, e
+	case left && right || regular:
 		return withEqualTypes(in, planRegular)
 	case left || right:
 		return planWithTable(in)

@@ -12,12 +12,11 @@ import (
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
-// lookupJoin joins a stream with the current rows of a table, because the table has no versions
-// or the stream has no event time.
+// lookupJoin joins a stream with the current rows of a table.
 //
 // All sources start together, so the first stream rows would see an empty table, or after a restart a stale table. They
 // therefore wait in state until the table is loaded. Rows also wait when the burst is full, and all rows wait if the
-// stream feeds the table; see HoldRows.
+// table can change; see HoldRows.
 type lookupJoin struct {
 	verb.NoHooks
 	matcher
@@ -79,7 +78,7 @@ func (j *lookupJoin) drain(out operators.Output) error {
 	return err
 }
 
-// HoldRows makes all stream rows wait for JoinHeld. The engine calls it if the stream feeds the table.
+// HoldRows makes all stream rows wait for JoinHeld. The engine calls it if the table can be behind the stream.
 func (j *lookupJoin) HoldRows() { j.holding = true }
 
 // HeldRows returns the position of the queue's end, and whether any row waits.

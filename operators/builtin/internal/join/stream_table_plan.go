@@ -14,7 +14,7 @@ import (
 
 // planWithTable plans a stream-table join, and chooses one of three operators. If a source table with versions shares a
 // changefeed with the stream, a commitJoin joins each row as of its commit. Otherwise a temporalJoin joins such a table
-// as of each row's event time. Any other table, or a stream without event time, gets a lookupJoin.
+// as of each row's event time. Any other table, a stream without event time, or `lookup: true` gets a lookupJoin.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	stream, other := 0, 1
 	if in.Tables[0] != nil {
@@ -54,6 +54,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, err
 	}
 	timed, changes := in.EventTime[stream] || in.ByCommit, in.Changes[other]
+	ignoresVersions := c.Get("lookup").Bool && timed && changes && !in.ByCommit && (in.Whole == nil || !in.Whole[other])
+	changes = changes && !ignoresVersions
 	keyed := isKey(on[other], in.Tables[other].Key)
 	key := on[other].Indexes
 	routed := on
@@ -110,6 +112,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	if timed && changes && !derived && !in.ByCommit {
 		plan.StateLayout.Kind = statelayout.AsOfJoin
 	}
+	plan.StateLayout.Lookup = ignoresVersions // or it could equal that of the temporal join
 	if !keyed {
 		plan.Keeps += "; an index of the table by the columns of on"
 		plan.StateLayout.Kind, plan.StateLayout.Lookup = statelayout.IndexedJoin, plan.Lookup
