@@ -32,12 +32,14 @@ type Client struct {
 
 	warnedAt atomic.Pointer[time.Time] // of ErrUnreadable
 	millrace atomic.Pointer[bool]      // the answer of IsMillrace
-	closest  sync.Map                  // the accepted value for each rejected key=value; see closestValue
+
+	mu      sync.Mutex
+	closest map[string]string // the accepted value for each rejected key=value; see closestValue
 }
 
 // New returns a client of a cluster.
 func New(cluster Cluster, o Options) *Client {
-	return &Client{cluster: cluster, logger: cmp.Or(o.Logger, slog.Default()), meta: newMetadata()}
+	return &Client{cluster: cluster, logger: cmp.Or(o.Logger, slog.Default()), meta: newMetadata(), closest: map[string]string{}}
 }
 
 // Cluster returns the cluster passed to New.

@@ -86,8 +86,11 @@ func (c *Client) closestValue(ctx context.Context, spec TopicSpec, name, wanted,
 	if accepts(wanted) {
 		return wanted, nil
 	}
-	if known, ok := c.closest.Load(name + "=" + wanted); ok && accepts(known.(string)) {
-		return known.(string), err
+	c.mu.Lock()
+	known := c.closest[name+"="+wanted]
+	c.mu.Unlock()
+	if known != "" && accepts(known) {
+		return known, err
 	}
 	bad, isNumber := parseLimit(wanted)
 	good, hasDefault := parseLimit(byDefault)
@@ -107,7 +110,9 @@ func (c *Client) closestValue(ctx context.Context, spec TopicSpec, name, wanted,
 		}
 	}
 	if best != "" && err == nil {
-		c.closest.Store(name+"="+wanted, best)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.closest[name+"="+wanted] = best
 	}
 	return best, err
 }
