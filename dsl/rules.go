@@ -99,7 +99,7 @@ var warnings = map[string]string{
 	"test-value":      "a test has a value that its column cannot hold",
 	"topic-loop":      "rows can choose a topic that the pipeline reads",
 	"topic-mismatch":  "among several files: a source [does not fit](../guide/chains.md#check-the-files-together) the sink that writes its topic, in a column's name or type, the format, or table and stream",
-	"topic-settings":  "with `--connect`: a sink's topic is stricter than the topic that it forwards, or their settings cannot be read",
+	"topic-settings":  "with `--connect`: the user may not create or use a topic, its settings would stop the pipeline or lose rows, or they cannot be read",
 	"unspreadable":    "`workers` is set, but one worker would do all the work",
 	"unused":          "nothing reads a component",
 	"workers":         "`workers` exceeds `state_partitions`",
