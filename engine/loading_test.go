@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -50,7 +51,7 @@ func (j *memJob) run(rows int) map[string][]string {
 				New: func(connectors.Env, []string) (connectors.Source, error) { return src, nil }}, nil
 		}}))
 	}
-	must(verbs.AddSink(&connectors.SinkSpec{Name: "keep", Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
+	must(verbs.AddSink(&connectors.SinkSpec{Name: "keep", Tables: true, Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		c := &collector{onCommit: func(n int) {
 			if in.Name == "out" && rows > 0 && n >= rows {
 				stop()
@@ -149,7 +150,9 @@ func TestStreamThatCannotPause(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			rows := [][]memRow{memRows(0, 300)}
-			j := newMemJob(t, fmt.Sprintf(countedUsers, test.before, test.stream), map[string]*memSource{"clicks": {step: 7, splits: rows}, "users": {step: 7, splits: rows}})
+			// Only a table gets the results that wait for the end of time.
+			file := strings.NewReplacer("sinks:", "  kept: {from: short, table: value}\nsinks:", "out: {from: short", "out: {from: kept").Replace(countedUsers)
+			j := newMemJob(t, fmt.Sprintf(file, test.before, test.stream), map[string]*memSource{"clicks": {step: 7, splits: rows}, "users": {step: 7, splits: rows}})
 			j.want(j.run(0)["out"], lookedUp(0, 300, 30)...)
 			j.want(j.run(0)["out"])
 		})
@@ -170,7 +173,7 @@ func TestLookupWaitsBeyondItsMemory(t *testing.T) {
 func TestLookupLeavesLatenessToTheWindow(t *testing.T) {
 	t.Parallel()
 	const minute = 60_000_000
-	rows := []memRow{{"a", 1, 10 * minute}, {"a", 2, 70 * minute}, {"a", 4, 20 * minute}, {"a", 8, 100 * minute}, {"a", 16, 30 * minute}}
+	rows := []memRow{{"a", 1, 10 * minute}, {"a", 2, 70 * minute}, {"a", 4, 20 * minute}, {"a", 8, 100 * minute}, {"a", 16, 30 * minute}, {"a", 0, 200 * minute}}
 	j := newMemJob(t, `
 sources:
   clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
@@ -212,7 +215,7 @@ operators:
 sinks:
   out: {from: short, keep: {}}
 `, map[string]*memSource{
-			"clicks": {step: 2, splits: [][]memRow{{{"a", 5, 7}, {"b", 9, 7}, {"a", 1, 7}}, {{"c", 8, 7}, {"b", 3, 7}}}},
+			"clicks": {step: 2, splits: closedAt(5*time.Hour.Microseconds(), []memRow{{"a", 5, 7}, {"b", 9, 7}, {"a", 1, 7}}, []memRow{{"c", 8, 7}, {"b", 3, 7}})},
 			"users":  {step: 2, splits: [][]memRow{{{"a", 0, 0}}}},
 		})
 		if got := j.run(0)["out"]; len(got) != 1 || strings.Map(keepDigits, got[0]) != "5359183" {

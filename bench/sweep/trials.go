@@ -27,6 +27,7 @@ type pipeline struct {
 	source, members string // the settings of the sources
 	steps, sinks    string // an entry on each line
 	target          string // replaces the topic
+	last            string // replaces out
 }
 
 func (p pipeline) text(name string) string {
@@ -36,13 +37,19 @@ func (p pipeline) text(name string) string {
 		sources += "\nmembers: {" + p.members + "}"
 	}
 	text := "pipeline: JOB\nsources:" + indent(sources)
-	last := "events"
 	if p.steps != "" {
 		text += "\noperators:" + indent(p.steps)
-		last = "out"
 	}
-	text += "\nsinks:" + indent("results: {from: "+last+", "+cmp.Or(p.target, "topic: JOB")+"}\n"+p.sinks)
+	text += "\nsinks:" + indent("results: {from: "+p.output()+", "+cmp.Or(p.target, "topic: JOB")+"}\n"+p.sinks)
 	return strings.ReplaceAll(text, "JOB", name)
+}
+
+// output returns the node that the sink results reads.
+func (p pipeline) output() string {
+	if p.steps == "" {
+		return "events"
+	}
+	return cmp.Or(p.last, "out")
 }
 
 func fileSource(file, format string, columns []column) string {
@@ -204,13 +211,21 @@ func (l *lab) totalOf(ctx context.Context, job string) outcome {
 	return outcome{result: func() []byte { return l.run(ctx, l.connected(l.ours, "query", total+"'"+job+":results'")).result() }}
 }
 
+// totalAsTable runs a pipeline again into a table, and sums that up. A stream would lack the results that are still open.
+func (l *lab) totalAsTable(ctx context.Context, with program, p pipeline) []byte {
+	job := l.newJob()
+	p.last, p.steps = "kept", strings.TrimSpace(p.steps+"\nkept: {from: "+p.output()+", table: {row_id: kept_id}}")
+	l.run(ctx, l.worker(with, job, p, "none"))
+	return l.totalOf(ctx, job).result()
+}
+
 // operatorTrials run from topic to topic, with durable state. DuckDB runs from file to file.
 func operatorTrials(c sweepCase) []trial {
 	running := func(steps string) side {
 		return func(ctx context.Context, l *lab, with program, rows int) outcome {
 			job := l.newJob()
 			p := l.fromTopic(ctx, pipeline{steps: steps, sinks: c.sinks}, "{name: "+l.topic(ctx, rows)+", end: latest}")
-			return outcome{l.run(ctx, l.worker(with, job, p, "none")).processor, l.totalOf(ctx, job).result}
+			return outcome{l.run(ctx, l.worker(with, job, p, "none")).processor, func() []byte { return l.totalAsTable(ctx, with, p) }}
 		}
 	}
 	history := historyTrial(c, c.steps)
