@@ -28,6 +28,8 @@ type Deletion struct {
 	// Remains is the topic in which Run lists the topics and receivers that have the pipeline's rows, so that no later
 	// pipeline writes those rows again. It is "" if there are none.
 	Remains string
+	// KeepsGroup is set if the group of the pipeline's name is another program's, so that the pipeline has never run.
+	KeepsGroup bool
 
 	remains []overview.Remains
 	rewinds []committed.ChainRewind
@@ -50,6 +52,11 @@ func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, princip
 	if err := d.checkStopped(ctx); err != nil {
 		return nil, err
 	}
+	offsets, err := d.client.FetchOffsets(ctx, pipeline, false)
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) { // Run names the missing rights
+		return nil, err
+	}
+	d.KeepsGroup = committed.BelongsToOthers(offsets)
 	if d.remains, err = overview.RemainsOf(ctx, d.client, pipeline); err != nil {
 		return nil, err
 	}
@@ -78,7 +85,7 @@ func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
 	case err != nil:
 		return fmt.Errorf("%w; nothing was deleted", err)
 	}
-	switch err := d.client.DeleteGroup(ctx, d.needs.Pipeline); {
+	switch err := d.deleteGroup(ctx); {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
 		return d.needs.DeletionDenied(nil, nil)
 	case errors.Is(err, kerr.NonEmptyGroup):
@@ -95,6 +102,13 @@ func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
 		}
 	}
 	return nil
+}
+
+func (d *Deletion) deleteGroup(ctx context.Context) error {
+	if d.KeepsGroup {
+		return nil
+	}
+	return d.client.DeleteGroup(ctx, d.needs.Pipeline)
 }
 
 // writeRecords writes what later pipelines must know of this one.

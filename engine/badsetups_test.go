@@ -333,7 +333,7 @@ func TestOffsetsMovedWhileSpread(t *testing.T) {
 		s.continues()
 		s.crash(a, b)
 		s.must(s.client.CommitOffsets(t.Context(), client.GroupMeta{Group: "p", Generation: -1},
-			map[client.TopicPartition]client.Committed{{Topic: "events", Partition: 1}: {LeaderEpoch: -1}}))
+			map[client.TopicPartition]client.Committed{{Topic: "events", Partition: 1}: {LeaderEpoch: -1, Metadata: client.SeekMetadata}}))
 		s.fails(s.join("a", Options{State: &StatePolicy{Drop: []string{AllOperators}}}), "only after a clean stop", "events/1 is at 0", "--moved-offsets undo")
 		s.spread(Options{State: &StatePolicy{MovedOffsets: UndoOffsets}})
 		s.continues()

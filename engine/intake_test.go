@@ -313,7 +313,7 @@ func TestIntakeIsRebuiltAndRewound(t *testing.T) {
 		seek := kmsg.NewPtrOffsetCommitRequest()
 		t0, err := s.client.DescribeTopic(t.Context(), "p.intake.s")
 		s.must(err)
-		seek.Group, seek.Topics = "p", []kmsg.OffsetCommitRequestTopic{{Topic: t0.Name, TopicID: t0.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
+		seek.Group, seek.Topics = "p", []kmsg.OffsetCommitRequestTopic{{Topic: t0.Name, TopicID: t0.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1, Metadata: new(client.SeekMetadata)}}}}
 		_, err = seek.RequestWith(t.Context(), s.cluster)
 		s.must(err)
 		_ = s.refused(file, Options{}, "p.intake.s/0 is at 0")

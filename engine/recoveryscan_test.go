@@ -44,7 +44,7 @@ func (s *site) setConfig(topic, name, value string) {
 
 func (s *site) seek(offset int64) {
 	s.t.Helper()
-	s.must(s.client.CommitOffsets(s.t.Context(), client.GroupMeta{Group: "p", Generation: -1}, map[client.TopicPartition]client.Committed{{Topic: "in"}: {Offset: offset, LeaderEpoch: -1}}))
+	s.must(s.client.CommitOffsets(s.t.Context(), client.GroupMeta{Group: "p", Generation: -1}, map[client.TopicPartition]client.Committed{{Topic: "in"}: {Offset: offset, LeaderEpoch: -1, Metadata: client.SeekMetadata}}))
 }
 
 // stopAt11 runs the pipeline until it has read 1 and 10.
@@ -67,7 +67,7 @@ func (s *site) resumes(o Options, total int) {
 		offsets, ferr := s.client.FetchOffsets(s.t.Context(), "p", true)
 		s.must(errors.Join(err, ferr))
 		in := offsets[client.TopicPartition{Topic: "in"}]
-		return in.Offset == ends[client.TopicPartition{Topic: "in"}] && in.Metadata != "" && len(s.results()) > before
+		return in.Offset == ends[client.TopicPartition{Topic: "in"}] && in.Metadata != "" && in.Metadata != client.SeekMetadata && len(s.results()) > before
 	})
 	s.must(w.stop())
 	s.expect(len(s.results())-1, total)

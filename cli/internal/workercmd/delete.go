@@ -130,7 +130,11 @@ func (f *deleteFlags) preview(name string, r removal) [][]string {
 	}
 	add("state", "deleted", r.log.Operators...)
 	add("internal topics", "deleted", r.log.Topics...)
-	add("group", "deleted", name)
+	if r.log.KeepsGroup {
+		add("group", "kept", name+", which has the offsets of another program")
+	} else {
+		add("group", "deleted", name)
+	}
 	slots := prefixed("of source ", r.log.Connected)
 	if f.keepSlots {
 		add("replication slots", "kept", slots...)

@@ -105,6 +105,11 @@ func (l *Log) planResumption(ctx context.Context, s *RecoveryScan, policy Resume
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
 	r.adopted, r.restored = s.Recorded.adopted, s.Recorded.restored
 	r.left = s.Recorded.left
+	if policy.Moved == FollowOffsets {
+		if err := l.checkGroup(s); err != nil {
+			return r, err
+		}
+	}
 	for _, f := range l.plan.Sources {
 		for _, tp := range s.partitionsOf(l.plan.SourceTopics(f.Head)) {
 			start := s.starts[tp]
@@ -159,6 +164,9 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 	last := s.Recorded.Epoch.Offsets[tp.String()]
 	group, committed := s.offsets[tp]
 	_, watermark, foreign := offsetmeta.Parse(group.Metadata)
+	if !recorded && foreign != nil && r.policy.Moved == UndoOffsets {
+		committed = false
+	}
 	if group.Offset == last || mayBeAhead {
 		at.Hold = sinkwatermark.HoldIn(group.Metadata)
 	}
@@ -186,11 +194,17 @@ func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPa
 	return group.Offset, at, nil
 }
 
+// Offset returns the offset at which a partition continues, or 0 if its source decides that.
+func (r *Resumption) Offset(tp client.TopicPartition) int64 {
+	offset, _ := r.at[tp].Offset()
+	return offset
+}
+
 // ReadsAllAgain reports whether all partitions of some sources were moved back to where the pipeline began.
 func (r *Resumption) ReadsAllAgain(log *Recorded, sources []*dsl.Node, p *plan.Plan) bool {
 	for _, n := range sources {
 		for tp := range log.Epoch.OffsetsIn(p.SourceTopics(n)) {
-			if offset, _ := r.at[tp].Offset(); offset > log.Epoch.Origins[tp.String()].First {
+			if r.Offset(tp) > log.Epoch.Origins[tp.String()].First {
 				return false
 			}
 		}

@@ -88,10 +88,11 @@ func (r *rewindPoints) usesTopics() bool {
 }
 
 // findEnds looks up the end offsets of the sinks' topics. Earlier workers are fenced, so all later records of this
-// shard follow those offsets.
+// shard follow those offsets. The topics of removed sinks count too: if such a sink returns, a rewind to a point without
+// its topic would outdate all its records.
 func (r *rewindPoints) findEnds(ctx context.Context) error {
 	r.ends, r.topicIDs = map[string][]int64{}, map[string]string{}
-	var topics []string
+	topics := r.last.Sinks.LeftTopics()
 	for _, n := range r.Plan.Graph.Nodes {
 		switch {
 		case n.Kind != dsl.Sink:
@@ -243,8 +244,8 @@ func (r *rewindPoints) addParts(p *committed.RewindPoint, lag int, reached map[*
 	}
 }
 
-// lagOf returns how many epochs the sinks of a topic run behind the first sources. known is false unless they all have
-// the same lag.
+// lagOf returns how many epochs the sinks of a topic run behind the first sources. known is false if their lags
+// differ.
 func (r *rewindPoints) lagOf(topic string) (lag int, known bool) {
 	if r.lags.Most == 0 {
 		return 0, true
@@ -259,5 +260,5 @@ func (r *rewindPoints) lagOf(topic string) (lag int, known bool) {
 		}
 		lag, known = own, true
 	}
-	return lag, known
+	return lag, true
 }

@@ -98,5 +98,5 @@ func (s *Shard) abandonTransaction(ctx context.Context) {
 
 // ExplainDuplicate wraps the error with which the group has fenced this worker.
 func (s *Shard) ExplainDuplicate(err error) error {
-	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", s.Worker, s.Plan.Graph.Name, err)
+	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name, or, if that process runs another job, give its file a `pipeline:` name of its own: %w", s.Worker, s.Plan.Graph.Name, err)
 }

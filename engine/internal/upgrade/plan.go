@@ -91,8 +91,13 @@ func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 	if err != nil {
 		return nil, err
 	}
+	returning, err := p.planReturningSinks(ctx)
+	if err != nil {
+		return nil, err
+	}
 	intakes, err := p.planIntakes(ctx)
-	return slices.Concat(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes, p.planReplacedSources(), p.planMovedSinks(), p.planCopies()), err
+	return slices.Concat(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes, p.planReplacedSources(), p.planMovedSinks(),
+		p.planDisplacedSinks(), returning, p.planCopies()), err
 }
 
 // rebuildRequested reports whether the policy asks to rebuild an operator if it needs a rebuild. A rebuild that was

@@ -142,6 +142,7 @@ func (r *rewind) prepareEpoch(ctx context.Context) error {
 	if err := s.LoadEpoch(r.Recorded); err != nil {
 		return err
 	}
+	s.Last.Sinks.RecordFed(r.Recorded, r.to == columnar.MinTime)
 	for _, n := range r.restarted {
 		r.restartSink(n, listsRows(n) || r.hasAllInput(n))
 	}

@@ -268,6 +268,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
 	return last.Lacking == nil && p.setBack == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
+		len(p.planDisplacedSinks()) == 0 && len(p.findMissed()) == 0 &&
 		len(p.planOutboxes()) == 0 && len(p.planReplacedSources()) == 0 && len(p.last.Names.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.Fingerprints.LayoutHashes()) && p.last.Fingerprints.Next.Equal(last.Fingerprints) &&
@@ -330,6 +331,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		return nil, nil, err
 	}
 	p.markStale(found)
+	p.last.Sinks.RecordFed(p.Recorded, true)
 	p.recordCalls()
 	recordLosses(p, found)
 	p.last.LoseUnread(p.RecoveryScan)

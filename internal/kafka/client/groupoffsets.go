@@ -11,6 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// SeekMetadata is the metadata of an offset that a user has set, by which a pipeline tells it from a consumer's offset.
+// It is valid Base64, since Kafka Streams decodes the metadata of its offsets.
+const SeekMetadata = "seek"
+
 // Committed is a group's committed offset, or one to commit.
 type Committed struct {
 	Offset      int64

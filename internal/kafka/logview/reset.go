@@ -144,8 +144,9 @@ func (v *View) Commit(ctx context.Context, group string, moves []Move) (failed i
 		}
 		t, p := &req.Topics[len(req.Topics)-1], kmsg.NewOffsetCommitRequestTopicPartition()
 		p.Partition, p.Offset = tp.Partition, index[tp].New
+		p.Metadata = new(client.SeekMetadata)
 		if c := index[tp].copied; c != nil {
-			p.LeaderEpoch, p.Metadata = c.LeaderEpoch, &c.Metadata
+			p.LeaderEpoch, p.Metadata = c.LeaderEpoch, new(cmp.Or(c.Metadata, client.SeekMetadata))
 		}
 		t.Partitions = append(t.Partitions, p)
 	}
