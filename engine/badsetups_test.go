@@ -435,6 +435,8 @@ func TestChangelogLostWithTheState(t *testing.T) {
 
 const allowAnna = "millrace acl create --allow User:anna --operation "
 
+const lateRights = "create,read,write --topic " + lateTopic
+
 // spreadRights are what two workers need beyond one.
 var spreadRights = []string{
 	"create --topic p.exchange", "read --topic p.exchange", "write --topic p.exchange", "delete --topic p.exchange",
@@ -453,7 +455,7 @@ func newGuardedSite(t *testing.T, without string) *badSite {
 	usual := s.tune
 	s.cluster, s.tune = as("admin"), func(o *Options) { usual(o); o.Cluster, o.Principal = as("anna"), "User:anna" }
 	s.client = client.New(s.cluster, client.Options{})
-	for _, right := range append([]string{"create,read,write --topic events --topic out --topic p.splits --topic p.changelog", "read --group p", "write --transactional-id p/0"}, spreadRights...) {
+	for _, right := range append([]string{"create,read,write --topic events --topic out --topic p.splits --topic p.changelog", lateRights, "read --group p", "write --transactional-id p/0"}, spreadRights...) {
 		if right != without {
 			grant(t, s.cluster, []string{allowAnna + right})
 		}

@@ -82,7 +82,7 @@ func TestDeletionTakesTheTopicsThatWereNeverUsed(t *testing.T) {
 }
 
 func TestOnlyANewPipelineIsRefusedWithoutATopicForLateRows(t *testing.T) {
-	s := newGuardedSite(t, "create,read,write --topic "+lateTopic)
+	s := newGuardedSite(t, lateRights)
 	grant(t, s.cluster, []string{allowAnna + "read --topic in"})
 	missing, is := errors.AsType[*access.RightsMissing](s.start(minutesFile, Options{Worker: "a"}).wait())
 	if !is || !strings.Contains(missing.Error(), "--topic "+lateTopic) {
