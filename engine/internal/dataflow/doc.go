@@ -22,7 +22,7 @@
 //	epoch*      barriers and reports; limits on input by memory and pace; urgency; lulls; whole database transactions; inquiries
 //	source*     the read loop; changefeeds; many files in a shared task; pausing; tables' ends; assigning event times (source_time*)
 //	chain*      stateless operators; combiners; calls of services; table changes; joins by commit
-//	task*       keyed operators; steps; lookups and joins; now() (task_clock*); queries, scans, forgetting windows
+//	task*       keyed operators; steps; lookups and joins; now() (task_clock*); queries, scans, sweeps, forgetting windows
 //	watermark*  events for package eventtime; idle timers and requests; floors; bounds; late rows; the status
 //	failure*    poison rows; on_error and the error port; sinks' rejections; redriving dead letters
 //	sink*       writing streams and tables; max_age; watermark headers; forwarding; side chains; the topic of late rows
