@@ -40,7 +40,7 @@ func apply(release, path, pipeline string) (string, error) {
 	if err := yaml.Unmarshal([]byte(pipeline), &document); err != nil || len(document.Content) == 0 {
 		return pipeline, err
 	}
-	var all []insertion
+	all := countsIn(&document, strings.Split(pipeline, "\n"))
 	if sources := value(document.Content[0], "sources"); sources != nil && release != Latest {
 		for i := 1; i < len(sources.Content); i += 2 {
 			all = slices.Concat(all, stepsOf(sources.Content[i]), changesOf(sources.Content[i], sources))
