@@ -35,7 +35,7 @@ sources:
   idle: {topic: idle, schema: {k: int64}}
 operators:
   counts: {from: u, aggregate: {by: v, compute: {n: count()}}}
-# joined: {from: {left: s, right: t}, join: {on: {left: key, right: k}}}
+# joined: {from: {left: s, right: t}, join: {on: {left: key, right: k}, lookup: true}}
 # found: {from: joined, map: {n: n, v: v}}
 sinks:
   none: {from: idle, topic: none}
