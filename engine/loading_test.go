@@ -51,7 +51,7 @@ func (j *memJob) run(rows int) map[string][]string {
 				New: func(connectors.Env, []string) (connectors.Source, error) { return src, nil }}, nil
 		}}))
 	}
-	must(verbs.AddSink(&connectors.SinkSpec{Name: "keep", Tables: true, Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
+	must(verbs.AddSink(&connectors.SinkSpec{Name: "keep", Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		c := &collector{onCommit: func(n int) {
 			if in.Name == "out" && rows > 0 && n >= rows {
 				stop()
@@ -153,7 +153,11 @@ func TestStreamThatCannotPause(t *testing.T) {
 			// Only a table gets the results that wait for the end of time.
 			file := strings.NewReplacer("sinks:", "  kept: {from: short, table: value}\nsinks:", "out: {from: short", "out: {from: kept").Replace(countedUsers)
 			j := newMemJob(t, fmt.Sprintf(file, test.before, test.stream), map[string]*memSource{"clicks": {step: 7, splits: rows}, "users": {step: 7, splits: rows}})
-			j.want(j.run(0)["out"], lookedUp(0, 300, 30)...)
+			want := lookedUp(0, 300, 30)
+			for i := range want {
+				want[i] = "set " + want[i]
+			}
+			j.want(j.run(0)["out"], want...)
 			j.want(j.run(0)["out"])
 		})
 	}
@@ -206,7 +210,7 @@ func TestEqualTimesKeepTheirOrder(t *testing.T) {
 		j := newMemJob(t, `
 sources:
   clicks: {clicks: {}, event_time: {field: at, out_of_order: 0s}}
-  users: {users: {}, table: key}
+  users: {users: {}, event_time: at, table: key}
 operators:
   counts: {from: clicks, aggregate: {by: [key], compute: {clicks: count()}}}
   step: `+verb+`
@@ -216,7 +220,7 @@ sinks:
   out: {from: short, keep: {}}
 `, map[string]*memSource{
 			"clicks": {step: 2, splits: closedAt(5*time.Hour.Microseconds(), []memRow{{"a", 5, 7}, {"b", 9, 7}, {"a", 1, 7}}, []memRow{{"c", 8, 7}, {"b", 3, 7}})},
-			"users":  {step: 2, splits: [][]memRow{{{"a", 0, 0}}}},
+			"users":  {step: 2, splits: closedAt(6*time.Hour.Microseconds(), []memRow{{"a", 0, 0}})},
 		})
 		if got := j.run(0)["out"]; len(got) != 1 || strings.Map(keepDigits, got[0]) != "5359183" {
 			t.Errorf("%s: got %q, want 5, 3 and the list 5, 9, 1, 8, 3", verb, got)
