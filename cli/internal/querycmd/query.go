@@ -99,7 +99,7 @@ func (cmd *command) addFlags(c *cobra.Command) {
 	f.StringVar(&q.Time, "time", "", "the column or expression that gives a row's time (default: the declared or guessed one, or record_time)")
 	f.StringVar(&q.Zone, "zone", "", "the time zone of windows, dates and times without one (default: the pipeline's, or UTC)")
 	f.StringVar(&q.From, "from", "", "the earliest time: RFC 3339, a date, a duration ago such as -1h, or Unix seconds or milliseconds")
-	f.StringVar(&q.To, "to", "", "the time before which rows must lie, written like --from")
+	f.StringVar(&q.To, "to", "", "the time before which rows must lie, written like --from, or now, which is the default if --from is a duration ago")
 	f.StringVar(&q.Skew, "skew", "", "how far a row's time and its record's differ at most; lets --from and --to skip records (default: unlimited)")
 	f.StringVar(&q.Match, "match", "", "keep the rows with the values of this JSON object, in each source that has the column")
 	f.StringVar(&q.Where, "where", "", "keep the rows for which this expression is true")

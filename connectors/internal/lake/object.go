@@ -98,7 +98,7 @@ func newObjectReader(s *source, split connectors.Split, at position) objectReade
 var _ connector.PacedReader = (*objectReader)(nil)
 
 // LimitRows implements connector.PacedReader.
-func (r *objectReader) LimitRows(rows int) { r.limit = rows }
+func (r *objectReader) LimitRows(rows int) { r.limit = min(rows, batchRows) }
 
 // read returns the next rows of an object, or io.EOF. It continues at the position, which must be in that
 // object or between two. The result has no Next.

@@ -142,7 +142,10 @@ func (c *Committer) Commit(ctx context.Context, e Epoch) error {
 		}
 		return fmt.Errorf("commit epoch %d: %w", e.Outcome.Epoch, err)
 	}
-	c.Txn.limits.committed(c.Txn.Written(), time.Since(e.commitBegan))
+	c.Txn.limits.committed(epochCost{
+		read: e.Acks.Input(), written: c.Txn.Written(), began: e.began, commitBegan: e.commitBegan,
+		throttledUntil: c.Txn.throttledUntil(), distributed: c.Last.Layout.Distributed(),
+	})
 	if err := c.apply(ctx, &e); err != nil {
 		c.unannounced = e.Kind != StateOnly
 		return err

@@ -24,6 +24,7 @@ type Transaction struct {
 	limits      epochLimits
 	codeStep    time.Duration             // how long a step may take if the pipeline calls a program's Go code; otherwise 0
 	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
+	throttle    atomic.Pointer[time.Time] // the end of the producer's latest throttle; nil before the first
 	Rejected    *Rejections
 	uncommitted atomic.Int64 // see Written
 	Wakeup      wait.Signal  // tells the coordinator that the epoch may be ready to end
@@ -61,7 +62,28 @@ func (t *Transaction) MaxBytes() int64 { return t.limits.bytes }
 func (t *Transaction) Timeout() time.Duration { return t.limits.timeout }
 
 // Shrink makes epochs smaller and their timeout longer, after one has timed out with that many bytes acknowledged.
-func (t *Transaction) Shrink(written int64) { t.limits.timedOut(written) }
+func (t *Transaction) Shrink(written int64) { t.limits.timedOut(written, t.throttledUntil()) }
+
+// MaxInput returns what the splits may read in an epoch.
+func (t *Transaction) MaxInput() dataflow.Input { return t.limits.input }
+
+// Throttled records that a quota delays the producer until some time. Any goroutine can call it.
+func (t *Transaction) Throttled(until time.Time) {
+	for {
+		last := t.throttle.Load()
+		if last != nil && last.After(until) || t.throttle.CompareAndSwap(last, &until) {
+			break
+		}
+	}
+	t.Wakeup.Notify()
+}
+
+func (t *Transaction) throttledUntil() time.Time {
+	if until := t.throttle.Load(); until != nil {
+		return *until
+	}
+	return time.Time{}
+}
 
 // StartDeadline sets the deadline at which operators must end their step, which is their work in this epoch.
 func (t *Transaction) StartDeadline(epochMax time.Duration) {
@@ -69,8 +91,11 @@ func (t *Transaction) StartDeadline(epochMax time.Duration) {
 	t.deadline.Store(new(time.Now().Add(min(step, cmp.Or(t.codeStep, step)))))
 }
 
-// Full reports whether the epoch has reached its size.
-func (t *Transaction) Full() bool { return t.uncommitted.Load() >= t.limits.bytes }
+// Full reports whether the epoch has reached its size, or has met a quota that its size does not allow for.
+func (t *Transaction) Full() bool {
+	written := t.uncommitted.Load()
+	return written >= t.limits.bytes || written >= MinEpochBytes && t.throttle.Load() != nil && t.limits.repaid.IsZero()
+}
 
 // Exhausted reports whether the epoch has reached its size or its time, so that a step must end.
 func (t *Transaction) Exhausted() bool {

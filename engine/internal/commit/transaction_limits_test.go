@@ -15,20 +15,20 @@ func TestTransactionTimeoutFollowsTheEpoch(t *testing.T) {
 
 func TestEpochLimits(t *testing.T) {
 	p := newEpochLimits(time.Second, 64<<20)
-	p.timedOut(10 << 20)
+	p.timedOut(10<<20, time.Time{})
 	if p.bytes != 5<<20 || p.timeout != 124*time.Second {
 		t.Fatalf("after a timeout: %+v", p)
 	}
-	p.timedOut(0)
+	p.timedOut(0, time.Time{})
 	if p.bytes != MinEpochBytes {
 		t.Fatalf("after one in which nothing was written: %+v", p)
 	}
-	p.committed(MinEpochBytes, 100*time.Second)
+	p.committed(epochCost{written: MinEpochBytes, commitBegan: time.Now().Add(-100 * time.Second)})
 	if p.bytes != MinEpochBytes {
 		t.Fatalf("after a slow commit: %+v", p)
 	}
 	for range 20 {
-		p.committed(MinEpochBytes, time.Second)
+		p.committed(epochCost{written: MinEpochBytes, commitBegan: time.Now()})
 	}
 	if p.bytes != 64<<20 {
 		t.Fatalf("after quick commits: %+v", p)

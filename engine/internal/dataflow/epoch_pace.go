@@ -118,7 +118,7 @@ func (ex *Execution) Pace(acks *Acks, took time.Duration) {
 
 // limitBatch keeps the split's next batch within its share of the epoch, which cannot end within a batch.
 func (s *splitTask) limitBatch() {
-	rows := s.input.timely.rows
+	rows := s.input.allowance().rows
 	if rows == math.MaxInt64 {
 		return
 	}

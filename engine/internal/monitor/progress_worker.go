@@ -28,6 +28,7 @@ type worker struct {
 	graph      *dsl.Graph
 	logger     *slog.Logger
 	losses     lossBook
+	throttle   throttleRecord
 	backfillOf *Progress // the shard that this backfill serves; nil unless this is a backfill, whose losses are logged at its end
 
 	mu     sync.Mutex

@@ -56,6 +56,7 @@ type Stats struct {
 	Suspended []SuspendedTable
 	// Delays has an entry for each source that has kept results waiting for five seconds, while the status is
 	// StatusRunning. If several workers share the pipeline, only an Overview sees enough shards to find the delays.
+	// While a quota throttles the writes, it also has an entry without a source, whose cause is "quota".
 	Delays []Delay
 }
 
@@ -165,7 +166,7 @@ type Lag struct {
 
 // measure returns the shard's current counters, except Epoch.
 func (p *Progress) measure() shardStats {
-	s := shardStats{metered: make([]bool, len(p.stats)), watermarkStatus: *p.watermarkStatus.Load()}
+	s := shardStats{metered: make([]bool, len(p.stats)), watermarkStatus: *p.watermarkStatus.Load(), throttle: p.Throttle()}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
 	s.Totals = *p.totals.Load()
 	s.Ended = p.Ended.Load()

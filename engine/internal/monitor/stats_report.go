@@ -22,6 +22,7 @@ type report struct {
 	CommitMedian time.Duration   `json:"commit_ns,omitzero"`
 	Watermark    time.Time       `json:"watermark,omitzero"`
 	Fronts       WatermarkStatus `json:"fronts,omitzero"`
+	Throttle     Throttle        `json:"throttle,omitzero"`
 	Totals       Totals          `json:"totals,omitempty"` // without the causes
 	Nodes        []nodeReport    `json:"nodes"`
 	Edges        [][2]int64      `json:"edges"` // rows and bytes, in the order of Stats.Edges
@@ -64,6 +65,7 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 func (p *Progress) encode(s shardStats) []byte {
 	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
 	r.Fronts, r.Totals = s.watermarkStatus, s.Totals.WithoutCauses()
+	r.Throttle = s.throttle
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
@@ -84,7 +86,7 @@ func (p *Progress) encode(s shardStats) []byte {
 
 // toStats converts a decoded report back to counters. EdgeStats.Edge is unset, since a report has only the numbers.
 func (r *report) toStats() shardStats {
-	t := shardStats{watermarkStatus: r.Fronts, Stats: Stats{
+	t := shardStats{watermarkStatus: r.Fronts, throttle: r.Throttle, Stats: Stats{
 		Status: r.Status, RowsIn: r.RowsIn, Late: r.Late, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
 		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(), Totals: r.Totals,
 	}}

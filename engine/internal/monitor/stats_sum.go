@@ -16,6 +16,7 @@ type shardStats struct {
 	Stats
 	metered         []bool // by node: the node has a lag meter, so its Lag is part of the sum even if unknown
 	watermarkStatus WatermarkStatus
+	throttle        Throttle
 }
 
 // add adds the shards of o, which it may modify.
@@ -37,6 +38,9 @@ func (t *shardStats) add(o shardStats) {
 		t.LastCommit = o.LastCommit
 	}
 	t.watermarkStatus = t.watermarkStatus.with(o.watermarkStatus)
+	if o.throttle.Until.After(t.throttle.Until) {
+		t.throttle = o.throttle
+	}
 	t.Epoch = max(t.Epoch, o.Epoch)
 	t.CommitMedian = max(t.CommitMedian, o.CommitMedian)
 	t.Ended = t.Ended || o.Ended
@@ -71,7 +75,7 @@ func (t *shardStats) add(o shardStats) {
 func (t *shardStats) total() {
 	t.Delays = nil
 	if t.Status == StatusRunning {
-		t.Delays = t.watermarkStatus.delays(time.Now())
+		t.Delays = append(t.watermarkStatus.delays(time.Now()), t.throttle.delays(time.Now())...)
 	}
 	t.RowsOut = 0
 	t.Errors = 0
@@ -95,6 +99,7 @@ func (t *shardStats) clearCurrentValues() {
 	t.Watermark = time.Time{}
 	t.HasTime = false
 	t.watermarkStatus, t.Delays = WatermarkStatus{}, nil
+	t.throttle = Throttle{}
 	t.CommitMedian = 0
 	t.Lag = Lag{}
 	clear(t.metered)

@@ -109,6 +109,7 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 		g.StopReading()
 	}
 	g.Throttle(s.Outboxes.Full())
+	s.limitInput(g)
 	s.txn.StartDeadline(s.EpochMax)
 	s.pacer.SetResting(false)
 	s.pacer.PutOff(time.Time{})
@@ -224,6 +225,7 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	if err := s.CommitIfNeeded(ctx, acks); err != nil {
 		return false, err
 	}
+	s.limitInput(ex)
 	s.open.sweeping = acks.Sweeping || acks.Waiting || !complete || s.ledgers.sweeping()
 	s.epochSucceeded(ex, acks)
 	s.setResting(ex, s.mayRest(ex, acks))
@@ -238,6 +240,19 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	throttled := s.peers.EndEpoch(ctx) || s.Outboxes.Full()
 	ex.Throttle(throttled && !stopping && !s.peers.Draining())
 	return done, s.resumeTasks(e)
+}
+
+// limitInput keeps the epochs within what a quota of the log lets through. A temporary log has no quotas.
+func (s *Shard) limitInput(ex *dataflow.Execution) {
+	if !s.Plan.TemporaryLog {
+		ex.LimitInput(s.txn.MaxInput())
+	}
+}
+
+// throttled is called when the log delays the shard's producer because of a quota.
+func (s *Shard) throttled(until time.Time) {
+	s.txn.Throttled(until)
+	s.Progress.Throttled(until)
 }
 
 // resumeTasks ends the pause after an epoch: it schedules checkpoints, writes the ledgers' checkpoint, and tells the

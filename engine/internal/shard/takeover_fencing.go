@@ -46,7 +46,7 @@ func (s *Shard) newProducer(id string) commit.Writer {
 	// The producer's buffer is not counted in the state's memory budget, so it scales with that budget. The changelog's
 	// open batches take as much memory again.
 	options := s.Plan.Graph.Options
-	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(s.State.BufferMemory()/16, 4<<20), 64<<20)}
+	o := client.ProducerOptions{Logger: s.Logger, Throttled: s.throttled, BufferBytes: min(max(s.State.BufferMemory()/16, 4<<20), 64<<20)}
 	if batch := int(o.BufferBytes) / max(int(options.StatePartitions), 1); batch < 1<<20 {
 		o.BatchBytes = max(batch, 256<<10) - 16<<10
 	}

@@ -32,6 +32,8 @@ const (
 	recoveredAfter = time.Minute
 	// writeTimeout bounds a report, so that a log that is out of reach does not hold up the end of a run.
 	writeTimeout = 3 * time.Second
+	// throttledTimeout replaces it under a quota, where a report waits for the throttles of the results before it.
+	throttledTimeout = time.Minute
 	// A report names at most maxSuspended tables and explains maxExplained, so that it fits into a record.
 	maxSuspended, maxExplained = 1000, 20
 )
@@ -97,7 +99,7 @@ type reportDigest struct {
 	began, led, obeys          int64
 	in, out, written           int64
 	late, errors, lag, backlog int64
-	lagKnown                   bool
+	lagKnown, throttled        bool
 	frontChanges, migrated     int64
 }
 
@@ -270,7 +272,7 @@ func (r *Reporter) Leaving(status monitor.Status, cause string) {
 // report writes a report if anything has changed or aliveEvery has passed. Unless status is "", status and cause replace
 // the run's current status and cause.
 func (r *Reporter) report(ctx context.Context, status monitor.Status, cause string) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.timeout())
 	defer cancel()
 	if !r.writeLock.Acquire(ctx) {
 		return
@@ -305,7 +307,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	report.Since = r.statusSince(report.Status, stats.Cause, report.Since)
 	report.Suspended = abridge(stats.Suspended)
 	now := digestOf(report, stats)
-	now.frontChanges = frontChanges
+	now.frontChanges, now.throttled = frontChanges, r.Progress.Throttle().Lasts(time.Now())
 	losses, lossState := r.losses.update(board, report.Worker, r.Progress, stats)
 	if _, listed := board.reports[r.key]; now == r.last && losses == nil && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
 		return
@@ -331,6 +333,14 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 		defer r.mu.Unlock()
 		r.needsCleanup = r.began != began || r.led != led
 	}
+}
+
+// timeout returns how long a report may take.
+func (r *Reporter) timeout() time.Duration {
+	if r.Progress.Throttle().Lasts(time.Now()) {
+		return throttledTimeout
+	}
+	return writeTimeout
 }
 
 // clearInheritedFailure forgets the previous run's failure, once this run has read rows or has been healthy for
@@ -373,7 +383,7 @@ func abridge(tables []monitor.SuspendedTable) []monitor.SuspendedTable {
 }
 
 func digestOf(r Report, s monitor.Stats) reportDigest {
-	g := reportDigest{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, 0, 0}
+	g := reportDigest{r.Status, s.Cause, fmt.Sprint(r.Suspended), r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known, false, 0, 0}
 	for _, n := range s.Nodes {
 		g.backlog += n.Remote.BacklogBytes
 		g.migrated += n.Migration.Done + n.Migration.Visited
@@ -428,7 +438,7 @@ func (r *Reporter) send(ctx context.Context, entries []Entry) bool {
 func (r *Reporter) Finish(replaced bool) {
 	r.stop()
 	r.background.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.timeout())
 	defer cancel()
 	switch stats := r.Progress.Snapshot(); {
 	case r.Mute:

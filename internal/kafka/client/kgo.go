@@ -43,7 +43,7 @@ type kgoCluster struct {
 // effect. A connection serves one request at a time and JoinGroup blocks until all
 // members join, so each member of a group needs its own client.
 //
-// Fetches and InitProducerId use further connections, which close with cl. They are
+// Fetch, Produce and InitProducerId use further connections, which close with cl. They are
 // dialled and authenticated like cl's, but its hooks and logger do not see them.
 func FromKgo(cl *kgo.Client) Cluster { return newKgoCluster(cl, nil) }
 
@@ -208,7 +208,7 @@ func (b kgoBroker) produce(ctx context.Context, r *kmsg.ProduceRequest) (kmsg.Re
 	borrowed := &borrowedProduce{ProduceRequest: r, max: limit}
 	borrowed.onOrdered, _ = ctx.Value(onOrderedKey{}).(func())
 	defer borrowed.release()
-	return b.k.watchdog.do(ctx, b.id, b.broker, borrowed)
+	return b.through(ctx, b.k.spares.forProduce(b.id), borrowed)
 }
 
 // capped is a request that is sent with at most version max.

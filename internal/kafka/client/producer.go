@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"time"
 )
 
 // Producer is an idempotent producer with acks=all: retries cause no duplicates, and each
@@ -79,6 +80,9 @@ type ProducerOptions struct {
 	Compression string
 	// Logger logs prolonged retries; the default is the client's.
 	Logger *slog.Logger
+	// Throttled, if set, is called when a broker delays the producer because of a quota, with the end of
+	// that delay. It is called before Flush returns, and calls can overlap.
+	Throttled func(until time.Time)
 }
 
 func (o *ProducerOptions) defaults(c *Client) {

@@ -36,6 +36,9 @@ type sending struct {
 	refreshing  map[string]bool
 	addingTxn   bool
 	lastWarning time.Time
+	// throttled has the end of each broker's throttle. Until then the broker reads nothing, and further
+	// requests would only run into their timeouts.
+	throttled map[int32]time.Time
 }
 
 func (s *sending) init(lifetime context.Context) {
@@ -45,6 +48,12 @@ func (s *sending) init(lifetime context.Context) {
 	s.ctx, s.cancel = context.WithCancel(lifetime)
 	s.busy, s.refreshing = map[int32]int{}, map[string]bool{}
 	s.addingTxn = false
+	s.throttled = map[int32]time.Time{}
+}
+
+// hasRoom reports whether a broker can get another Produce.
+func (s *sending) hasRoom(broker int32, now time.Time) bool {
+	return s.busy[broker] == 0 || s.busy[broker] < maxRequests && !now.Before(s.throttled[broker])
 }
 
 // runSender sends ready batches until shutdown. It starts one goroutine per request,
@@ -102,7 +111,7 @@ func (a *accumulator) dispatch() time.Duration {
 		a.start(func(ctx context.Context) { a.addPartitions(ctx, add) })
 	}
 	for leader, rest := range ready {
-		for len(rest) > 0 && a.sending.busy[leader] < maxRequests {
+		for len(rest) > 0 && a.sending.hasRoom(leader, now) {
 			out := rest[:fitRequest(rest)]
 			rest = rest[len(out):]
 			a.sending.busy[leader]++
@@ -192,9 +201,17 @@ func (a *accumulator) backOff(q *queue, cause error) {
 func (a *accumulator) send(ctx context.Context, leader int32, out []*outgoing) {
 	ctx = context.WithValue(ctx, onOrderedKey{}, func() { a.markOrdered(out) })
 	resp, err := a.c.cluster.Broker(leader).Request(ctx, a.request(out))
+	var throttledUntil time.Time
+	if answer, ok := resp.(*kmsg.ProduceResponse); ok && err == nil && answer.ThrottleMillis > 0 {
+		throttledUntil = time.Now().Add(time.Duration(answer.ThrottleMillis) * time.Millisecond)
+		if a.o.Throttled != nil {
+			a.o.Throttled(throttledUntil)
+		}
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.sending.busy[leader]--
+	a.sending.throttled[leader] = throttledUntil
 	if ctx.Err() != nil {
 		return // discarded, regardless of the response
 	}

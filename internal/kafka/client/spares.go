@@ -34,6 +34,7 @@ type brokerSpares struct {
 	lifetime context.Context // of the spares
 	end      context.CancelFunc
 	idle     []spare
+	produce  *spare // see forProduce
 	opened   int
 }
 
@@ -75,6 +76,21 @@ func (s *spares) borrow(broker int32) (to spare, release func()) {
 		defer s.mu.Unlock()
 		b.idle = append(b.idle, to)
 	}
+}
+
+// forProduce returns the one way to a broker that all Produce requests take, in order. kgo waits out a quota's throttle
+// in the goroutine that writes all requests to the broker, so on cl it would also hold up heartbeats and lookups.
+func (s *spares) forProduce(broker int32) spare {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.brokers[broker]
+	if b == nil || b.produce == nil && !s.open(b) {
+		return spare{Requestor: s.cl.Broker(int(broker))}
+	}
+	if b.produce == nil {
+		b.produce, b.idle = new(b.idle[len(b.idle)-1]), b.idle[:len(b.idle)-1]
+	}
+	return *b.produce
 }
 
 // open adds an idle spare, and reports whether it could.

@@ -238,7 +238,9 @@ func DelaysOf(delays []engine.Delay) (all []Delay) {
 	for _, d := range delays {
 		waited := d.For.Round(time.Second)
 		text := fmt.Sprintf("results of %s have waited %v for %s; %s", d.Operator, waited, d.Reason, d.Fix)
-		if d.Operator == "" {
+		if d.Cause == "quota" {
+			text = fmt.Sprintf("%s has throttled the pipeline's writes for %v; %s", d.Reason, waited, d.Fix)
+		} else if d.Operator == "" {
 			text = fmt.Sprintf("input has waited %v for %s; %s", waited, d.Reason, d.Fix)
 		}
 		all = append(all, Delay{d.Source, d.Partition, d.Operator, d.Cause, d.Writer, waited.Seconds(), d.Fix, text, d.Stalled})

@@ -270,7 +270,7 @@ func TestThrottledConnectionsAreNotIdle(t *testing.T) {
 }
 
 // TestThrottledSessionsWait calls in the process: the call returns when the time is
-// over, and tells nobody to wait once more.
+// over, and its answer has only the least throttle time.
 func TestThrottledSessionsWait(t *testing.T) {
 	var at []time.Time
 	original, _ := testBroker(t, server.Limits{}, producing(15_000, &at))
@@ -282,7 +282,7 @@ func TestThrottledSessionsWait(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if wait, ms := time.Since(began), resp.(*kmsg.ProduceResponse).ThrottleMillis; wait != 5*time.Second || ms != 0 {
+		if wait, ms := time.Since(began), resp.(*kmsg.ProduceResponse).ThrottleMillis; wait != 5*time.Second || ms != 1 {
 			t.Errorf("it took %v and says to wait %d ms", wait, ms)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

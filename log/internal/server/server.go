@@ -127,7 +127,7 @@ func (s *Server) Do(ctx context.Context, caller *Caller, req kmsg.Request) (kmsg
 	if r.Throttle > 0 {
 		sleep(r.Throttle, ctx.Done(), s.open.Done())
 		if t, ok := resp.(kmsg.SetThrottleResponse); ok {
-			t.SetThrottle(0) // the caller must not wait again
+			t.SetThrottle(1) // the caller learns of the throttle, but must not wait it out again
 		}
 	}
 	return resp, nil

@@ -52,7 +52,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	case p.LagSeconds != nil && *p.LagSeconds >= maxLag.Seconds() && p.LagRows != nil:
 		title, trend := lagTrend(p.History)
 		age := time.Duration(*p.LagSeconds) * time.Second
-		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s%s", *p.LagRows, age, trend, openTransactions(p)), before(r.Checked, *p.LagSeconds))
+		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s%s", *p.LagRows, age, trend, causesOfLag(p)), before(r.Checked, *p.LagSeconds))
 	}
 	if stalls := p.Stalls(); len(stalls) > 0 {
 		longest := slices.MaxFunc(stalls, func(a, b pipeview.Delay) int { return cmp.Compare(a.Seconds, b.Seconds) })
@@ -76,10 +76,10 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	}
 }
 
-// openTransactions returns a further line for each source that waits behind one.
-func openTransactions(p pipeview.Pipeline) (lines string) {
+// causesOfLag returns a further line for each source that waits behind an open transaction, and for a quota.
+func causesOfLag(p pipeview.Pipeline) (lines string) {
 	for _, d := range p.Delays {
-		if d.Cause == "transaction" {
+		if d.Cause == "transaction" || d.Cause == "quota" {
 			lines += "\n" + d.Text
 		}
 	}
