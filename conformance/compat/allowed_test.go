@@ -21,9 +21,14 @@ var allowed = []difference{
 	{"run pipeline.example.yaml", without("T12:09:00Z|T12:10:00Z"), openWindows},
 	{"consume ad-minutes", without("T12:09:00Z|T12:10:00Z"), openWindows},
 	{`millrace query "SELECT ad, window_start, clicks, spend FROM 'ad_metrics:minutes'" 2> /dev/null`, without("T12:09:00Z|T12:10:00Z"), openWindows},
+	{"millrace query clicks --from -15m --where 'status >= 500' --select at,path", without("2099"), futureRows},
+	{"millrace query clicks --from -1h --skew 10m", without("2099"), futureRows},
 }
 
-const openWindows = "a stream gets no open window from a run that can be continued"
+const (
+	openWindows = "a stream gets no open window from a run that can be continued"
+	futureRows  = "a relative range ends at the present"
+)
 
 // A difference says exactly what today's program gives in place of one output of the release.
 type difference struct {

@@ -91,6 +91,7 @@ func (s *session) runQueries() {
 	defer s.serve("data").Kill()
 	s.shell(dir, `mkdir trips; cp trips.csv trips; cp ../examples/revenue/orders.csv .
 		for topic in clicks orders zones; do millrace topic create $topic; millrace produce $topic < $topic.jsonl; done
+		millrace topic create usage-a; millrace produce usage-a < zones.jsonl
 		millrace run shop.yaml --brokers $MILLRACE_BROKERS --admin-listen none --data state`)
 	for _, command := range s.documentedQueries() {
 		if strings.Contains(command, "'ad_metrics:") { // README's pipeline, for which the example stands in

@@ -1,4 +1,4 @@
-# The manual's queries read these sinks. Some rows of the input are dated 2099, so that "the last hour" always has them.
+# The manual's queries read these sinks. Some rows of the input are dated 2099, as by a wrong clock.
 pipeline: shop
 sources:
   orders:
@@ -13,6 +13,11 @@ operators:
       by: [shop]
       window: {tumbling: 1h, lateness: 0s}
       compute: {orders: count(), revenue: sum(amount)}
+  minutely:
+    from: sold
+    aggregate:
+      window: {tumbling: 1m, lateness: 0s}
+      compute: {orders: count()}
   daily:
     from: sold
     aggregate:
@@ -24,6 +29,7 @@ operators:
       compute: {orders: count(), revenue: sum(amount)}
 sinks:
   out: {from: hourly, topic: hours}
+  minutes: {from: minutely, topic: minutes}
   days: {from: daily, topic: days}
   all: {from: total, topic: all}
   late: {from: [hourly.late, daily.late], topic: late}

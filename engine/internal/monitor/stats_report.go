@@ -49,7 +49,7 @@ func (s *NodeStats) counts() []*int64 {
 		(*int64)(&s.Busy), (*int64)(&s.Idle), (*int64)(&s.Backpressured), &s.Lag.Rows, (*int64)(&s.Lag.Time),
 		&s.StateBytes, &s.StateKeys, &s.StateDiskBytes, &s.StateKeysOnDisk, &s.StateMisses, &s.StateEvictions, (*int64)(&s.StateStalled),
 		&s.Remote.BacklogBytes, &s.Remote.SnapshotRows, &s.Remote.SnapshotTotal, &s.Remote.RewrittenBytes,
-		&s.Migration.Partitions, &s.Migration.Done, &s.Migration.Visited, &s.Migration.Failed, &s.TooOld,
+		&s.Migration.Partitions, &s.Migration.Done, &s.Migration.Visited, &s.Migration.Failed, &s.TooOld, &s.HeldBack,
 	}
 }
 
