@@ -12,7 +12,7 @@ func TestCountOfACondition(t *testing.T) {
 	for call, want := range map[string]string{
 		"count(price > 1)":                    "write (count() where price > 1) for the rows where it is true, or count(int(price > 1))",
 		"100 * count(price in [1]) / count()": "count() where price in [1]",
-		"count(paid)":                         "count() where paid",
+		"count(paid)":                         "",
 		"count(not paid) where price > 1":     "count() where (not paid) and (price > 1)",
 		"count() where price > 1":             "",
 		"count(int(price > 1))":               "",

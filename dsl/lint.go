@@ -143,7 +143,7 @@ func (l *linter) operator(n *Node) {
 }
 
 // spellingRules are the warnings of verbs about what is easily miswritten in YAML. In a part they concern generated text.
-var spellingRules = []string{"percent", "window-week", "window-zone"}
+var spellingRules = []string{"count-where", "percent", "window-week", "window-zone"}
 
 // isAboutKeys reports whether a warning is that a trailing window keeps its keys. A query knows better which keys grow.
 func isAboutKeys(w *spec.Error) bool {

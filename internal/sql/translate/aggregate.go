@@ -139,7 +139,7 @@ func (t *translator) count(args []term) term {
 	case args[0].value != nil:
 		args = nil
 	case !args[0].Nested():
-		args[0] = t.sortable(args[0]) // the operator refuses to count booleans
+		args[0] = t.sortable(args[0]) // the operator objects to counting booleans
 	}
 	return notNull(t.overRows("count", bigintType, args...))
 }

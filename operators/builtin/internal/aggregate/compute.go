@@ -216,7 +216,13 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		}
 	}
 	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && !trueOrNil.MatchString(args[0].Text) {
-		return countOfCondition(e.Value, parsed)
+		fault := countOfCondition(e.Value, parsed)
+		if !columnName.MatchString(args[0].Text) {
+			return fault
+		}
+		if parsed.Where.Text == "" {
+			c.warnings = append(c.warnings, fault)
+		}
 	}
 	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f.TakesConstant() && f != aggfunc.PercentileDisc && percent >= 0.5 && percent < 1 {
 		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].Text)
@@ -242,14 +248,17 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 // trueOrNil matches the arguments that are never false, which count treats as their writer expects.
 var trueOrNil = regexp.MustCompile(`^[^?]*\?\s*(true\s*:\s*nil|nil\s*:\s*true)\s*$`)
 
-// countOfCondition refuses count(condition), which would also count the rows where the condition is false.
-func countOfCondition(v spec.Value, parsed *expr.Call) error {
+// columnName matches a column or a field. Counting its values that are not null makes sense for a bool too.
+var columnName = regexp.MustCompile(`^\s*(\$env\[[^]]+\]|[\pL\pN_]+)(\??\.[\pL\pN_]+)*\s*$`)
+
+// countOfCondition explains count(condition), which also counts the rows where the condition is false.
+func countOfCondition(v spec.Value, parsed *expr.Call) *spec.Error {
 	arg := parsed.Args[0]
 	condition := arg.Text
 	if parsed.Where.Text != "" {
 		condition = fmt.Sprintf("(%s) and (%s)", arg.Text, parsed.Where.Text)
 	}
-	e := spec.Errorf(v.At(arg.From), "count-where", "count(%s) would count every row where the condition is not null, whether true or false", arg.Text)
+	e := spec.Errorf(v.At(arg.From), "count-where", "count(%s) counts every row where the argument is not null, whether true or false", arg.Text)
 	e.Hint = fmt.Sprintf("write (count() where %s) for the rows where it is true, or count(int(%s)) for both", condition, arg.Text)
 	return e
 }
