@@ -168,7 +168,7 @@ func (pv *Provenances) presentInputs(log *Recorded, n *dsl.Node, recorded []Inpu
 		}
 	}
 	for _, in := range log.byTopic(recorded) {
-		if slices.ContainsFunc(present, in.is) || pv.hasSnapshot(log, in) || pv.passesCorrectedWindows(log, n, in) {
+		if slices.ContainsFunc(present, in.is) || pv.hasSnapshot(log, in) || pv.passesNewTable(log, n, in) {
 			continue
 		}
 		if !in.Former {
@@ -238,15 +238,21 @@ func (pv *Provenances) hasSnapshot(log *Recorded, in Input) bool {
 	})
 }
 
-// passesCorrectedWindows reports whether an input reaches a node through windows that were final, and are now a table.
-// sourcesAt leaves such an input out, but it is no former input, since the rebuild of those windows reads it.
-func (pv *Provenances) passesCorrectedWindows(log *Recorded, n *dsl.Node, in Input) bool {
+// passesNewTable reports whether an input reaches a node through an operator that gave a stream, and now gives a table: windows
+// that were final, or a join that was not regular. sourcesAt leaves such an input out, but it is no former input, since the
+// rebuild of that operator reads it.
+func (pv *Provenances) passesNewTable(log *Recorded, n *dsl.Node, in Input) bool {
 	for up := range plan.Feeding(pv.plan.Graph, n) {
-		if up == nil || up == n || up.Op == nil || up.Op.Corrected == nil || log.Epoch.lacksOperator(pv.names.Of(up)) {
+		if up == nil || up == n || up.Op == nil || in.Former || log.Epoch.lacksOperator(pv.names.Of(up)) {
 			continue
 		}
-		if !in.Former && slices.ContainsFunc(pv.sourcesAt(up, 0), func(source *dsl.Node) bool { return in.is(pv.inputOf(log, source, 0)) }) {
-			return true
+		if isRegularJoin := up.Table != nil && len(up.Inputs) > 1; up.Op.Corrected == nil && !isRegularJoin {
+			continue
+		}
+		for i := range up.Inputs {
+			if slices.ContainsFunc(pv.sourcesAt(up, i), func(source *dsl.Node) bool { return in.is(pv.inputOf(log, source, i)) }) {
+				return true
+			}
 		}
 	}
 	return false
