@@ -156,3 +156,21 @@ func TestASinkThatReturnsHasMissedAFilesRows(t *testing.T) {
 	run(one+two, "a.jsonl").want(t, 0)
 	wantFile(t, "a.jsonl", one+two)
 }
+
+// Two jobs under one name shared the input silently if they only printed, or wrote the same relative path in two folders.
+func TestACopyWithoutATopicIsRefused(t *testing.T) {
+	addr, _ := server(t, t.TempDir())
+	n := namesake{t, addr}
+	n.command("topic", "create", "orders").want(t, 0)
+	n.order("1")
+	prints := func(sink string) string { return namesakeHead + "sinks:\n  " + sink + ": {from: orders, stdout: {}}\n" }
+	n.run("a.yaml", prints("all")).want(t, 0)
+	n.run("b.yaml", prints("some")).want(t, 1, "none of the targets of a.yaml")
+	n.run("b.yaml", prints("all")).want(t, 0)
+
+	const writes = namesakeHead + "sinks:\n  out: {from: orders, file: out.jsonl}\n"
+	t.Chdir(t.TempDir())
+	n.run("b.yaml", writes).want(t, 0)
+	t.Chdir(t.TempDir())
+	n.run("c.yaml", writes).want(t, 1, "none of the targets of b.yaml")
+}

@@ -150,7 +150,7 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 	} else if err == nil && unread > 0 {
 		err = fmt.Errorf("run would not start: %s would lose unread records", term.Plural(unread, "source", "sources"))
 	} else if err == nil && undelivered > 0 {
-		err = fmt.Errorf("run would not start: %s would lose rows that wait", term.Plural(undelivered, "sink", "sinks"))
+		err = fmt.Errorf("run would not start: %s would lose rows", term.Plural(undelivered, "sink", "sinks"))
 	} else if err == nil && stale > 0 {
 		err = fmt.Errorf("run would not start: %s would be out of date", term.Plural(stale, "sink", "sinks"))
 	}

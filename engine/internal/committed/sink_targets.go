@@ -57,15 +57,28 @@ func FedID(n *dsl.Node) string {
 	if target == "" || !hasResults || len(plan.SourcesOf(n)) == 0 {
 		return ""
 	}
+	if n.Sink.Staged != nil { // the same relative path names another file in another working directory
+		if path, err := filepath.Abs(target); err == nil {
+			target = path
+		}
+	}
 	return digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", n.Verb, target) })
 }
 
-// FedBy returns the targets of a graph.
+// FedBy returns the targets of a graph. If no sink has a FedID, it lists the sinks by name instead.
 func FedBy(g *dsl.Graph) Fed {
 	fed := Fed{File: filepath.Base(g.Path), Targets: map[string]FedTarget{}}
 	for _, n := range g.Nodes {
 		if id := FedID(n); id != "" {
 			fed.Targets[id] = FedTarget{Sink: n.Name, Stream: n.Table == nil, Topic: n.Sink.Topic}
+		}
+	}
+	if len(fed.Targets) > 0 {
+		return fed
+	}
+	for _, n := range g.Nodes {
+		if n.Kind == dsl.Sink {
+			fed.Targets[n.Name] = FedTarget{Sink: n.Name}
 		}
 	}
 	return fed

@@ -19,7 +19,7 @@ import (
 // refuses such a copy. A copy that looks like an edit passes, and then the first job's sinks show the loss as they return.
 
 // planDisplacedSinks returns the last epoch's sinks if the file is probably another job's. Such a file keeps none of their
-// targets, and it either has another file name, or gives up a stream and keeps no sink's name.
+// targets, and shows two of three signs: it has another file name, it keeps no sink's name, and it gives up a stream.
 func (p *planner) planDisplacedSinks() (all []OperatorState) {
 	was, now := p.Recorded.Fed(), committed.FedBy(p.plan.Graph)
 	var names []string
@@ -33,7 +33,7 @@ func (p *planner) planDisplacedSinks() (all []OperatorState) {
 	}
 	sameFile := was.File == now.File
 	continues := func(n *dsl.Node) bool {
-		return n.Kind == dsl.Sink && (slices.Contains(names, n.Was) || sameFile && slices.Contains(names, n.Name))
+		return n.Kind == dsl.Sink && (slices.Contains(names, n.Was) || (sameFile || !hadStream) && slices.Contains(names, n.Name))
 	}
 	if sameFile && !hadStream || slices.ContainsFunc(p.plan.Graph.Nodes, continues) {
 		return nil
