@@ -11,7 +11,7 @@ import (
 // "division by zero" named the expression, but not which of 142 groups, nor a way on.
 func TestFailedResultNamesItsGroup(t *testing.T) {
 	t.Parallel()
-	trips := file(t, "trips.csv", "zone,tip,fare,n,at\nMidtown,2,10,1,2026-01-01\nHarbour,0,0,9223372036854775807,2026-01-01\nHarbour,0,0,1,2026-01-01\n")
+	trips := file(t, "trips.csv", "zone,tip,fare,n,at\nMidtown,2,10,1,2026-01-01\nHarbour,0,0,9223372036854775807,2026-01-01\nHarbour,0,0,1,2026-01-01\nNext day,1,1,1,2026-01-02\n")
 	cases := []struct{ window, value, want string }{
 		{"", "sum(tip) / sum(fare)", `for zone "Harbour": `},
 		{"", "sum(n)", `for zone "Harbour": `},

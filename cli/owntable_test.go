@@ -18,6 +18,9 @@ func TestLintOfALookupInItsOwnTable(t *testing.T) {
 		{windowed + "  t: {from: w, table: shop}", "sales", ", regular: true", ""},
 		{windowed + "  t: {from: w, aggregate: {by: [shop], compute: {most: max(n)}}}", "w", "", ""},
 	} {
+		if !strings.Contains(c.join, "regular") {
+			c.join += ", lookup: true"
+		}
 		operators := c.before + "\n  result: {from: {left: " + c.stream + ", right: t}, join: {on: shop" + c.join + "}}"
 		o := millrace(t, "", "lint", j.version(operators))
 		if said := o.stdout + o.stderr; o.status != exitOK || strings.Contains(said, "[own-table]") != (c.want != "") || !strings.Contains(said, c.want) {

@@ -213,7 +213,7 @@ func (l *ledgers) finalize() {
 		l.progress.Node(n).Outdated.Add(rows)
 		if rows > 0 {
 			l.logger.Warn("the sink has rows that an earlier release wrote for open windows, and later input has outdated them; "+
-				"only queries of a topic leave them out, so see the upgrade steps in CHANGELOG.md", "sink", n.Name, "rows", rows)
+				"only queries of PIPELINE:SINK leave them out, so see the upgrade steps in CHANGELOG.md", "sink", n.Name, "rows", rows)
 		}
 	}
 	clear(l.outdated)
