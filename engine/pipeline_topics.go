@@ -10,8 +10,8 @@ import (
 type TopicSurvey = shard.Survey
 
 // SurveyTopics compares all topics that a pipeline can come to use with the log, and changes nothing there. It requires
-// only Graph and Cluster.
-func SurveyTopics(ctx context.Context, o Options) (TopicSurvey, error) {
+// only Graph and Cluster. copies are the topics of the tables that its databases have now.
+func SurveyTopics(ctx context.Context, o Options, copies ...string) (TopicSurvey, error) {
 	o.setDefaults()
-	return o.newPipeline().shard.Survey(ctx)
+	return o.newPipeline().shard.Survey(ctx, copies)
 }

@@ -196,6 +196,7 @@ func (cs *copies) failure(err error) error {
 		if prefix, _, _ := strings.Cut(cs.template, "{"); prefix != "" {
 			fix = allow + "create,read,write --topic " + prefix + " --pattern prefixed"
 		}
+		fix = "create the topics that `millrace lint --connect` prints, and restart the pipeline; or " + fix
 	case errors.Is(err, client.ErrRecordRefused):
 		fix = "raise the topic's max.message.bytes, or add large columns to exclude_columns"
 	case errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.PolicyViolation):

@@ -24,8 +24,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// checker finds the errors and warnings of a pipeline that its file alone does not show. lines are for people to read.
-type checker func(*dsl.Graph) (errs, warnings spec.Errors, lines []string)
+// checker finds the errors and warnings of a pipeline that its file alone does not show. copies are the topics of its
+// copied tables, and lines are for people to read.
+type checker func(g *dsl.Graph, copies []string) (errs, warnings spec.Errors, lines []string)
 
 // connectFlags is lint's --connect, with the flags that name a schema registry.
 type connectFlags struct {
@@ -71,7 +72,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 }
 
 func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) checker {
-	return func(g *dsl.Graph) (errs, warnings spec.Errors, _ []string) {
+	return func(g *dsl.Graph, _ []string) (errs, warnings spec.Errors, _ []string) {
 		for _, f := range engine.Check(ctx, engine.Options{Graph: g, Logger: t.Logger(), Services: launch.Services{registry}}) {
 			e := spec.Errorf(f.Node.Pos, "setup", "%s %s: %s", f.Node.Kind, f.Node.Name, f.Problem)
 			e.Hint = f.Fix
@@ -92,8 +93,8 @@ func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) 
 // withTopics adds the findings about the pipeline's topics to a checker.
 func withTopics(ctx context.Context, o engine.Options, check checker) checker {
 	c := client.New(o.Cluster, client.Options{Logger: o.Logger})
-	return func(g *dsl.Graph) (errs, warnings spec.Errors, lines []string) {
-		errs, warnings, _ = check(g)
+	return func(g *dsl.Graph, copies []string) (errs, warnings spec.Errors, lines []string) {
+		errs, warnings, _ = check(g, copies)
 		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 		defer cancel()
 		for _, f := range outputs.CheckTopics(ctx, c, g) {
@@ -106,7 +107,7 @@ func withTopics(ctx context.Context, o engine.Options, check checker) checker {
 			}
 		}
 		o.Graph = g
-		survey, err := engine.SurveyTopics(ctx, o)
+		survey, err := engine.SurveyTopics(ctx, o, copies...)
 		lines, texts := describeMissing(survey)
 		if err != nil {
 			texts = append(texts, "the pipeline's topics were not checked: "+err.Error())
@@ -132,7 +133,7 @@ func describeMissing(survey engine.TopicSurvey) (lines, warnings []string) {
 			line += " -c " + name + "=" + configs[name]
 		}
 		if m.Family {
-			line += "  # for each topic that rows choose"
+			line += "  # for each further topic that rows choose"
 		}
 		lines = append(lines, line)
 		switch {

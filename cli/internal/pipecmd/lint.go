@@ -82,8 +82,9 @@ func lint(ctx context.Context, t *term.Terminal, paths []string, more checker, o
 		}
 		var tables, topics []string
 		if more != nil {
-			found, warnings, topics = more(g)
-			tables, suspended = surveyTables(ctx, g)
+			var copies []string
+			tables, copies, suspended = surveyTables(ctx, g)
+			found, warnings, topics = more(g, copies)
 		}
 		errs, warnings = append(errs, found...), slices.Concat(dsl.Lint(g), file.mismatches, addition.Warnings(g), warnings, suspended)
 		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)

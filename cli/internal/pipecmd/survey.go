@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/contract/dbcopy"
+	"github.com/millrace/millrace/internal/query/outputs"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -21,7 +22,8 @@ import (
 const surveyTimeout = 30 * time.Second
 
 // surveyTables lists what the sources of many tables would copy and leave out, and warns of what would be suspended.
-func surveyTables(ctx context.Context, g *dsl.Graph) (lines []string, warnings spec.Errors) {
+// copies are the topics that the tables would be copied to.
+func surveyTables(ctx context.Context, g *dsl.Graph) (lines, copies []string, warnings spec.Errors) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	for _, n := range g.Nodes {
@@ -36,7 +38,11 @@ func surveyTables(ctx context.Context, g *dsl.Graph) (lines []string, warnings s
 		lines = append(lines, fmt.Sprintf("source %s matches %s:", n.Name, term.Plural(len(survey.Tables), "table", "tables")))
 		for _, t := range survey.Tables {
 			lines = append(lines, "  "+describeSurveyed(t))
-			for _, s := range suspensionsOf(g, n, t) {
+			suspensions := suspensionsOf(g, n, t)
+			if !t.Excluded && suspensions == nil {
+				copies = append(copies, topicsOf(g, n, t)...)
+			}
+			for _, s := range suspensions {
 				w := spec.Errorf(n.Pos, "suspended", "table %s would be suspended: %s", dbcopy.Display(t.Schema, t.Name), g.Hide(s.Reason))
 				w.Hint = g.Hide(s.Fix)
 				warnings = append(warnings, w)
@@ -46,7 +52,18 @@ func surveyTables(ctx context.Context, g *dsl.Graph) (lines []string, warnings s
 			lines = append(lines, fmt.Sprintf("  note: exclude_columns %q matches no column at present; check its spelling", g.Hide(pattern)))
 		}
 	}
-	return lines, warnings
+	return lines, copies, warnings
+}
+
+// topicsOf returns the topics that the sinks of a source copy a table to.
+func topicsOf(g *dsl.Graph, source *dsl.Node, t dbcopy.Surveyed) (topics []string) {
+	for _, c := range outputs.Of(g).Copies {
+		reads := func(n *dsl.Node) bool { return n.Kind == dsl.Sink && n.Name == c.Name && n.Inputs[0][0].From == source }
+		if topic := c.Topics.Of(t.Schema, t.Name); c.Topics.Has(topic) && slices.ContainsFunc(g.Nodes, reads) {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
 }
 
 func describeSurveyed(t dbcopy.Surveyed) string {

@@ -162,7 +162,7 @@ func (s *Shard) familySpecs(ctx context.Context) (specs []client.TopicSpec, _ er
 		}
 	}
 	for _, c := range outputs.Of(s.Plan.Graph).Copies {
-		errs = append(errs, add(strings.NewReplacer("{schema}", "SCHEMA", "{table}", "TABLE").Replace(string(c.Topics)), newtopic.Use{Table: true, Writes: true}))
+		errs = append(errs, add(c.Topics.Of("SCHEMA", "TABLE"), newtopic.Use{Table: true, Writes: true}))
 	}
 	return specs, errors.Join(errs...)
 }
@@ -235,8 +235,9 @@ func (s *Shard) createLaterTopics(ctx context.Context) error {
 }
 
 // Survey returns what `lint --connect` shows. Beyond a start's survey, it has the topic of `pipeline replay-errors`, and
-// warnings for the ACLs and settings that a start would refuse. It changes nothing.
-func (s *Shard) Survey(ctx context.Context) (Survey, error) {
+// warnings for the ACLs and settings that a start would refuse. It changes nothing. copies are the topics of the tables that
+// its databases have now.
+func (s *Shard) Survey(ctx context.Context, copies []string) (Survey, error) {
 	if _, err := s.Client.DescribeTopic(ctx, s.Plan.SplitsTopic()); err == nil {
 		if last, err := s.Log.Preview().ReadEpoch(ctx); err == nil { // otherwise the nodes' own names are the best guess
 			s.Last.Names.StableNames = last.Names.StableNames
@@ -245,6 +246,13 @@ func (s *Shard) Survey(ctx context.Context) (Survey, error) {
 	specs, err := s.workerSpecs(ctx)
 	if err != nil {
 		return Survey{}, err
+	}
+	for _, topic := range copies {
+		spec, err := newtopic.Spec(ctx, s.Client, topic, newtopic.Use{Table: true, Writes: true})
+		if err != nil {
+			return Survey{}, err
+		}
+		specs = append(specs, spec)
 	}
 	needs := s.Rights.needs()
 	needs.Topics = append(needs.Topics, plan.Compacted(s.Plan.StatusTopic()))

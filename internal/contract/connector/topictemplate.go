@@ -11,8 +11,11 @@ import (
 type TopicTemplate string
 
 // States returns the topic with the states of the copies.
-func (t TopicTemplate) States() string {
-	return strings.NewReplacer("{schema}", StatesSchema, "{table}", StatesTable).Replace(string(t))
+func (t TopicTemplate) States() string { return t.Of(StatesSchema, StatesTable) }
+
+// Of returns the topic of a table.
+func (t TopicTemplate) Of(schema, table string) string {
+	return strings.NewReplacer("{schema}", schema, "{table}", table).Replace(string(t))
 }
 
 // Has reports whether a topic can be the copy of a table.
