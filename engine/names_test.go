@@ -42,7 +42,7 @@ func TestRenamedNodesGoOn(t *testing.T) {
 		all = append(all, g.sums.rows...)
 	}
 	slices.Sort(all)
-	if want := closedSums(src.splits); !slices.Equal(all, want) {
+	if want := expected(src.splits); !slices.Equal(all, want) {
 		t.Errorf("sums differ: %d rows, want %d", len(all), len(want))
 	}
 }
