@@ -34,7 +34,7 @@ const firstInquiryTally = -1 << 24
 type inquiries struct {
 	// These are set before Run.
 	plan    *plan.Plan
-	link    *Link
+	heardIn *atomic.Uint64 // that of the Link; nil in a single shard
 	tables  []*askedTable
 	holders []*dsl.Node // the lookups whose rows wait; see task_lookup_held_rows.go
 
@@ -66,12 +66,12 @@ func (ex *Execution) newEpochInquiry(e *Epoch) *epochInquiry {
 	q := &epochInquiry{inquiries: &ex.build.inquiries, epoch: int64(e.Number), decided: make(chan struct{}), needs: map[*dsl.Node]int64{}, sent: map[plan.Hop]int64{}}
 	q.reading.Store(int32(len(ex.loops)))
 	unasked := int64(everyInquiry)
-	if q.link == nil {
+	if ex.Link == nil {
 		q.halted = ex.readsNoMore.Load() || ex.build.pause.suspended.Load()
 		q.final = q.halted
 	} else {
 		q.halted, unasked = ex.readsNoMore.Load(), q.epoch+1
-		q.final = q.halted && q.link.input.All&exchange.Draining != 0
+		q.final = q.halted && ex.Link.input.All&exchange.Draining != 0
 	}
 	for _, f := range q.plan.Sources {
 		q.send(f, unasked)
@@ -93,8 +93,8 @@ func (q *epochInquiry) stop(splits []*splitTask) {
 		return
 	}
 	number := q.begun.Load()
-	if q.link != nil {
-		number = int64(q.link.heardIn.Load())
+	if q.heardIn != nil {
+		number = int64(q.heardIn.Load())
 	} else {
 		for _, n := range q.holders {
 			number = max(number, q.neededBy(n))
@@ -124,7 +124,7 @@ func (q *epochInquiry) neededBy(lookup *dsl.Node) int64 {
 	switch {
 	case q == nil:
 		return 0
-	case q.link != nil:
+	case q.heardIn != nil:
 		return q.epoch
 	}
 	streams, _ := q.plan.LookupSources(lookup)

@@ -54,7 +54,10 @@ type endReader struct {
 func (ex *Execution) prepareInquiries(splits map[*dsl.Node][]Split) {
 	p := ex.build.env.Plan
 	q := &ex.build.inquiries
-	q.plan, q.link = p, ex.Link
+	q.plan = p
+	if ex.Link != nil {
+		q.heardIn = &ex.Link.heardIn
+	}
 	for _, s := range ex.splits {
 		s.begun = &q.begun
 		if s.loop != nil {
