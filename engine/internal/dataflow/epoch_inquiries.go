@@ -79,12 +79,12 @@ func (ex *Execution) newEpochInquiry(e *Epoch) *epochInquiry {
 	return q
 }
 
-// stop records that the splits of a read loop have stopped at the barrier. The last loop begins the inquiry.
-func (q *epochInquiry) stop(splits []*splitTask) {
+// reportStop records that the splits of a read loop have stopped at the barrier. The last loop begins the inquiry.
+func (l *readLoop) reportStop(q *epochInquiry) {
 	if q == nil {
 		return
 	}
-	q.addNeeds(splits)
+	l.addNeeds(q)
 	if q.reading.Add(-1) > 0 {
 		return
 	}
@@ -111,10 +111,10 @@ func (q *epochInquiry) stop(splits []*splitTask) {
 	}
 }
 
-func (q *epochInquiry) addNeeds(splits []*splitTask) {
+func (l *readLoop) addNeeds(q *epochInquiry) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, s := range splits {
+	for _, s := range l.splits {
 		q.needs[s.node] = max(q.needs[s.node], s.needs)
 	}
 }

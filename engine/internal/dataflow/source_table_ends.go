@@ -144,7 +144,7 @@ func (l *readLoop) stopAtBarrier(ctx context.Context, req *barrierRequest) error
 	if err := l.task.finishTransaction(ctx); err != nil {
 		return err
 	}
-	q.stop(l.splits)
+	l.reportStop(q)
 	if q == nil || l.ends == nil {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (l *readLoop) stopAtBarrier(ctx context.Context, req *barrierRequest) error
 	if err := l.readToEnd(ctx, q); err != nil {
 		return err
 	}
-	q.addNeeds(l.splits)
+	l.addNeeds(q)
 	reached := l.ends.reached
 	if q.last > 0 && reached >= q.last {
 		reached = everyInquiry
