@@ -13,8 +13,8 @@ func TestLintOfALookupInItsOwnTable(t *testing.T) {
 		{"  t: {from: sales, aggregate: {by: [shop], compute: {n: count()}}}", "sales", "", ""},
 		{"  t: {from: sales, aggregate: {by: [shop], compute: {n: count()}}}", "sales", ", keep: unmatched", "use dedup"},
 		{"  f: {from: sales, filter: amount > 9}\n  t: {from: f, aggregate: {by: [shop]}}", "sales", ", keep: unmatched", ""},
-		{"  t: {from: sales, aggregate: {by: [shop], expire: 1h, compute: {n: count()}}}", "sales", "", "add regular: true"},
-		{windowed + "  t: {from: w, table: shop}", "sales", "", "add regular: true"},
+		{"  t: {from: sales, aggregate: {by: [shop], expire: 1h, compute: {n: count()}}}", "sales", "", "write regular: true instead"},
+		{windowed + "  t: {from: w, table: shop}", "sales", "", "write regular: true instead"},
 		{windowed + "  t: {from: w, table: shop}", "sales", ", regular: true", ""},
 		{windowed + "  t: {from: w, aggregate: {by: [shop], compute: {most: max(n)}}}", "w", "", ""},
 	} {
